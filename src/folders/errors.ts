@@ -1,5 +1,4 @@
-// What can go wrong with folders that several machines share, as people hear it. What keeps one file from being read or written is
-// no error of the folder: its status tells it.
+// The errors of shared folders. A failure to read or write a single file is not among them: the folder's status reports it.
 import { CodedError } from '../base/errors.ts'
 
 export type FoldersErrorCode =
@@ -23,12 +22,12 @@ export type FoldersErrorCode =
 
 export class FoldersError extends CodedError<FoldersErrorCode> {}
 
-/** What was decoded and cannot be used. */
+/** The error for malformed data from a peer or the disk. */
 export function invalid(what: string): FoldersError {
   return new FoldersError('FOLDER_INVALID', `a peer or the disk gave ${what} for a folder`)
 }
 
-/** Somebody wants to go back to a time before there was anything. */
+/** The error for a restore to a time at which the path did not exist. */
 export function nothingThen(names: readonly string[]): FoldersError {
   const where = names.length === 0 ? 'in the folder' : `at '${names.join('/')}'`
   const why = `there was nothing ${where} at that time; 'potluck folder versions' shows what there was, and when`

@@ -1,64 +1,140 @@
-// Limits of opening folders and of using them without a directory, each with its reason.
+// Limits, timeouts and intervals that several parts of the folder code share, each with its reason.
+
+const MiB = 1024 ** 2
 
 export const folderLimits = {
   /** How long a read of a folder that has nothing yet waits for its first scan. */
   firstScanMs: 10_000,
   /** How long a restore waits for its files to be on this disk. */
   restoreWrittenMs: 5_000,
-  /** Every path of a scan is compared with the selection, and status lists it. */
+  /** Paths in a folder's selection. A scan compares every path with them, and the status lists them. */
   subpathsMax: 1_000,
-  /** How long a read or write waits for the state of an absent machine, if it has another state to go on with. */
+  /** How long a read or write waits for the state of an offline machine, if it has another state to continue with. */
   absentHeadMs: 3_000,
-  /** How often the last state of a former member is looked for. It may have been lost with that machine. */
+  /** How often fetching a former member's last state is retried. It may have been lost with that machine. */
   formerHeadMs: 3_600_000,
-  /** Writers that one machine adds to a folder. Each takes about 25 bytes in every state block. */
+  /** The most writer IDs that one machine adds to a folder. Each takes about 25 bytes in every state block. */
   ownWritersMax: 256,
-  /** A jump of the clock that starts a new run. After a shorter one, the versions in the map reveal a repeated dot. */
+  /**
+   * A clock jump of this size counts as a restart when a writer ID is chosen. After a shorter jump, the versions in the
+   * map reveal a repeated dot.
+   */
   writerJumpMs: 86_400_000,
   /** States of this machine's earlier runs that wait to be merged. Each rollback leaves one. */
   earlierStatesMax: 16,
-  /** Between the heads of successive commits. Each makes every other machine merge. */
+  /** The minimum interval between the heads of successive commits. Each head makes every other machine merge. */
   committedHeadMs: 1_000,
-  /** Paths and content of an edit that is pushed. More would not arrive within `receiptMs` on a household's uplink. */
+  /** The most paths and bytes in a pushed edit. More would not arrive within `receiptMs` on a household's uplink. */
   pushEditsMax: 16,
   pushBytesMax: 256 * 1024,
-  /** The author sends every copy of a push itself. */
+  /** The most machines that an edit is pushed to. Its author sends every copy itself. */
   pushTargetsMax: 8,
-  /** Edits that come faster than their receipts are cheaper in one append. */
+  /** Pushes that may await their receipts. If edits come faster, appending them to the groups together is cheaper. */
   pushesWaitingMax: 4,
-  /** Without all receipts by then, an edit is grouped and published at once. */
+  /** How long a push waits for its receipts. If any is missing, the edit is grouped and published at once. */
   receiptMs: 1_000,
-  /** Pushed edits are grouped, and repeated heads published, after this time or size. A checkpoint costs about four saves. */
+  /**
+   * After this time or size, a checkpoint adds pushed edits to the groups and publishes withheld heads. A checkpoint
+   * costs about as much as four saves.
+   */
   checkpointMs: 120_000,
   checkpointBytes: 8 * 1024 * 1024,
-  /** A head is also published when it has not changed for this long: a machine that sleeps with a withheld head seems to be behind. */
+  /**
+   * A withheld head is published once it is unchanged for this long, or a machine that goes to sleep would seem behind.
+   */
   headQuietMs: 10_000,
-  /** How long a listing or a shutdown waits for a checkpoint, well within the time of a call; and how often it looks. */
+  /** How long a listing or a shutdown waits for a checkpoint (well within a call's timeout), and how often it polls. */
   checkpointWaitMs: 2_000,
   checkpointPollMs: 50,
-  /** After this part of that wait, a receiver groups the edits of a private folder in place of their author. */
+  /**
+   * After this much of `checkpointWaitMs`, a receiver groups the edits of a private folder in place of their author.
+   */
   checkpointAuthorMs: 750,
   /** How long a write waits for its head to be published. The write is durable either way. */
   publishMs: 2_000,
-  /** A view outlives its last read by this long, so that a series of commands fetches the file list once. */
+  /**
+   * How long a folder that was opened only for a read stays open, so that a series of commands fetches its map once.
+   */
   viewIdleMs: 600_000,
   /** How often a write that waits for copies checks them. */
   copiesPollMs: 250,
-  /** It gives up when no copies have been in progress for this long. */
+  /** A write that waits for copies gives up when none has been in progress for this long. */
   copiesStalledMs: 15_000,
   /** How long a locked state may take to reach a holder, and how long a command waits for its lock to be announced. */
   lockedStateLagMs: 60_000,
   lockAnnouncedMs: 15_000,
   /** Locked states in a listing. */
   lockedStatesListed: 10_000,
-  /** How long after an admin's purge a compaction still releases custody. Later, the state may include a member's damage. */
+  /**
+   * For this long after an admin's purge, compacting the groups also ends the holders' custody of what it drops. A
+   * later state may include another member's malicious deletions.
+   */
   releaseIntentMs: 3_600_000,
-  /** How much later than its write a change may reach the holders, with the difference between their clocks. */
+  /** How long a change may take to reach the holders, including the skew between their clocks. */
   snapshotLagMs: 60_000,
   /** Snapshots from one kind of source that are read for a restore. Most are included in the newest. */
   snapshotsRead: 64,
   /** How long opening a folder waits for the comparison with existing files, so that it can report the result. */
   comparisonMs: 10_000,
-  /** How long that comparison waits for the first file list of a folder that has just been shared. */
+  /** How long the comparison with existing files waits for the first file list of a newly shared folder. */
   firstHeadMs: 60_000,
+  /** A map with this many items is upgraded from form 1 of the format, so that an edit costs the same at any size. */
+  upgradedItems: 500,
+  /** The deepest nesting of directories in a folder. A deeper path is longer than any operating system accepts. */
+  levelsMax: 2_048,
+  /** The largest `packed-refs` or reflog that is read to repair a git repository: about 200,000 refs. */
+  gitFileBytesMax: 16 * MiB,
+  /** Commits searched for an ancestor. Beyond that a ref counts as diverged, which costs only an extra branch. */
+  gitAncestorsMax: 1_000,
+  /** Levels in the name of a ref that a repair writes; real ones have a handful. */
+  gitRefLevelsMax: 16,
+  /** How many merged states are remembered so that they are not read again. Every machine announces each state. */
+  statesRemembered: 1_000,
+  /** The length of the sentence in which a machine reports to the others why it lacks part of a folder. */
+  reasonCharactersMax: 500,
+  /** File contents that are fetched as one batch. Their CIDs fill a fifth of a block. */
+  fetchedTogether: 10_000,
+  /** Concurrent fetches of single file contents. Small ones share messages. */
+  fetchesInFlight: 64,
+  /** Changes and conflicts of a folder that its status shows. */
+  changesShown: 10,
+  conflictsShown: 1_000,
+  /**
+   * The most writer IDs in a folder. Each machine has one, and more for runs in which it could not reach all members.
+   */
+  writersMax: 10_000,
+  /** Changes in one batch that is read from a disk or written to it. A commit costs as much for one as for many. */
+  editsAtOnce: 1_000,
+  /** Batches grow up to this many changes, as long as the files of a batch do not exceed `diskLimits.editsBytes`. */
+  smallEditsAtOnce: 8_000,
+  /** Possibly changed paths that are tracked individually. Beyond that, checking the whole folder is cheaper. */
+  changedPathsMax: 10_000,
+  /** How often a folder that is lean for lack of space checks whether it fits again. */
+  spaceRecheckMs: 600_000,
+  /**
+   * How often members are asked to keep the current state of a changing folder. Each time they compare its whole map.
+   */
+  copiesEveryMs: 30_000,
+  /** Legacy replication: after this long offline, a machine that is behind is replaced by a member, if possible. */
+  lateMs: 600_000,
+  /** How often the data kept for closed folders is checked for expiry. */
+  leftEveryMs: 3_600_000,
+  /** How often a folder checks that its directory still exists. */
+  rootMs: 10_000,
+  /** How often the other machines' heads are read again, in case a notification was missed. */
+  headsEveryMs: 60_000,
+  /** The delay before publishing a state that another machine has already published, so that several are coalesced. */
+  echoMs: 1_000,
+  /** The delay before a failed merge or publication of a state is retried. */
+  retryMs: 5_000,
+  /** A newly opened folder counts as empty if no machine has announced a state within this time. */
+  firstStateMs: 1_500,
+  /** A newly opened folder shows as paused if an announced state has not arrived within this time. */
+  arrivalMs: 15_000,
+  /** Connections that fetch a folder's content stay open for this long after the last file. */
+  sessionMs: 5_000,
+  /** The longest that fetching earlier versions waits for the current files: the disk may be stuck, or never idle. */
+  diskFirstMs: 60_000,
+  /** The longest backoff after a failure to write a file, and the longest sleep of a folder's workers. */
+  retryMostMs: 600_000,
 } as const

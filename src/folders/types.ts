@@ -1,21 +1,21 @@
-// What a folder's shared state and its copy on a disk say to each other. The state knows all versions and what other machines
-// did; the disk knows what lies below a path of this machine. Shapes only; nothing here decides or does anything.
+// The interface between a folder's shared state, which has all versions from all machines, and its disk, which manages the local
+// directory. Types only.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
-import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import type { Capabilities } from '../content/files/system/capabilities.ts'
 import type { PassedTime } from '../content/pins/time/proven-time.ts'
+import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import type { StoreRoom } from './space/headroom.ts'
 
-/** What can be at a path of a folder. */
+/** A file, link or directory in a folder. */
 export type Item =
   | {
       type: 'file'
       cid: CID
-      /** Bytes of content, and of all blocks, those that are in it several times counted each time. */
+      /** The size of the content, and of all its blocks. Repeated blocks count each time. */
       sizeBytes: number
       dagBytes: number
       /** Permission bits. */
@@ -27,40 +27,41 @@ export type Item =
   | { type: 'link'; cid: CID; sizeBytes: number; dagBytes: number }
   | { type: 'folder'; mode: number }
 
-/** What shall be at a path. */
+/** The item that the state requires at a path. */
 export interface Wanted {
   /** Below the folder's root, levels separated by `/`. */
   path: string
-  /** Undefined: nothing. A folder with anything in it stays. */
+  /** Undefined: remove it. A directory that is not empty stays. */
   item: Item | undefined
-  /** Names what stands there, for a later edit of it; opaque. The same tag at the same path means the same item. */
+  /** An opaque version ID for a later edit. The same tag at the same path means the same item. */
   tag: string | undefined
 }
 
-/** What somebody did to a path on this disk. */
+/** A local change to a path. */
 export interface Edit {
   path: string
-  /** The tag of what was on this disk at that path before: only that is replaced. Undefined: nothing of the folder's was. */
+  /** The tag of the version that this disk had; only that version is replaced. Undefined if it had none. */
   before: string | undefined
   now: Item | undefined
   /** Marks `now` as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
   /** `now` may be damaged: it is kept as a version that was never current, and nothing else changes. */
   isSuspect?: boolean | undefined
-  /** `now` was renamed from there. Another edit, in this batch or an earlier one, removes or replaces it at that path. */
+  /** The origin of a renamed `now`. Another edit, in this batch or an earlier one, removes or replaces it there. */
   from?: { path: string; tag: string } | undefined
+  /** Further origins of a directory that this disk has merged from several Unicode forms. */
+  alsoFrom?: readonly NonNullable<Edit['from']>[] | undefined
+  /** `now` is the version `before`, and is written again only to link it to `from`. Nothing happens if that version has ended. */
+  isLate?: boolean | undefined
 }
 
-/** What a disk has to do. */
+/** The changes that a disk has to apply. */
 export interface Changes {
-  /** The state to which it leads. */
+  /** The state that they lead to. */
   root: string
-  /** `wanted` is all that shall be there: whatever else of the folder is on the disk shall go. */
+  /** `wanted` is the complete list: any other synchronized entry on the disk must be removed. */
   isAll: boolean
-  /**
-   * Paths at which something else may have to be than there is: first what goes, the deepest first, then what comes, folders
-   * before what is in them.
-   */
+  /** Paths that may need a change: removals first, deepest first; then additions, directories before their contents. */
   wanted: AsyncIterable<Wanted>
 }
 
@@ -72,32 +73,36 @@ export interface ChangesOptions extends Abortable {
 
 /** A folder's shared state, as its disk sees it. */
 export interface FolderState {
-  /** Names the present state; opaque. */
+  /** An opaque ID of the current state. */
   readonly root: string
   /** The last root that was `written`; undefined if there is none. */
   readonly done: string | undefined
-  /** What has changed since the root `done`; `isAll`: all there is. */
+  /** The changes since the root `done`, or every entry with `isAll`. */
   changes(options?: ChangesOptions): Changes
-  /** The disk has all of a state: what is missing there from now on has been deleted. Durable when it resolves. */
+  /** The current items and tags of those paths that have any. */
+  currentAt(paths: readonly string[]): Promise<Map<string, { item: Item; tag: string }>>
+  /** Records that a state is fully applied, so a file that is missing later was deleted. Durable when it resolves. */
   written(root: string): Promise<void>
   /**
-   * Takes in what was done on this disk. The blocks of new content must be durable in the store, under a lease, until it
-   * resolves; then they are kept. Gives the tags of what is at these paths now, in order; undefined where nothing is.
+   * Records local changes. The blocks of new content must be durable and leased until it resolves; then the state keeps them. Returns
+   * the new tag of each path, in order; undefined for a path that has no entry.
    */
   edit(edits: readonly Edit[], options?: EditOptions): Promise<(string | undefined)[]>
-  /** Makes the state able to store dates before 1970; false while a member's release would drop them. */
+  /** Makes the state able to store dates before 1970; false while a member's version of potluck would drop them. */
   admitEarlyDates?(options: Abortable): Promise<boolean>
-  /** True if that is known to succeed. */
+  /** True if upgrading the map's form, as `admitEarlyDates` does, is known to succeed. */
   mayUpgrade?(): boolean
   /** Makes the state able to store these paths. Returns those that it cannot store now, with the reasons. */
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
-  /** Gives blocks of content from the store, or from others. Throws what fetching throws. */
+  /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
+  locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
   bring(cid: CID, options?: Abortable): Promise<void>
-  /** The same for many, which travel together: one that nobody has makes all of them fail. */
+  /** Fetches several contents in one batch, which fails if any is unavailable. */
   bringAll(cids: readonly CID[], options?: DagOptions): Promise<void>
-  /** True if as many other machines as were asked for have proven that they have all of this state, or of a later one. */
+  /** True if the required number of other machines have proven complete copies of this state or a later one. */
   isSafe(root: string): Promise<boolean>
   /** Calls back after every change of `root`; the returned function stops that. */
   onChange(listener: () => void): () => void
@@ -112,16 +117,16 @@ export interface SharedRuleFile {
   content: Uint8Array | Error
 }
 
-/** Something that is or was at a path. */
+/** A current or earlier version of a path. */
 export interface PathVersion {
   item: Item
   tag: string
   isCurrent: boolean
-  /** Who replaced or deleted it, if that is known. */
+  /** The machine that replaced or deleted this version, and when, if that is known. */
   ended?: { machine: string; atMs: number } | undefined
 }
 
-/** What a disk looks up in the shared state before it reports anything. */
+/** What a disk looks up in the shared state before it reports local changes. */
 export interface SharedLookup {
   readonly folderId: string
   /** Throws FOLDER_PAUSED until the state and these files have arrived. `saved` gives content that need not be read. */
@@ -130,7 +135,7 @@ export interface SharedLookup {
   untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
-  /** The edits that delete the S3 markers of these directories. No disk has those, and they would bring a directory back. */
+  /** The edits that delete these directories' S3 markers, which no disk has and which would bring a directory back. */
   markerDeletions(directories: readonly string[]): Promise<Edit[]>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
   hasSeen(tag: string): boolean
@@ -138,19 +143,21 @@ export interface SharedLookup {
 
 /** What a partial disk needs to follow renames of its selected paths. */
 export interface SelectionKeeper {
-  /** The new paths of those that were renamed since a state; by default the one that the disk has. */
+  /**
+   * The new paths of those `paths` that were renamed since a state, by default the last one that the disk has applied.
+   */
   renamed(paths: readonly string[], since?: CID): Promise<string[]>
-  /** Durable when it resolves. */
+  /** Stores a new selection. Durable when it resolves. */
   keep(only: readonly string[]): Promise<void>
 }
 
-/** `send`: nothing is written to this disk. `receive`: what is done on this disk is not told to others. */
+/** `send`: nothing is written to this disk. `receive`: local changes are not shared. */
 export type FolderMode = 'both' | 'send' | 'receive'
 
 export interface DiskOptions {
-  /** It is better to fail than to wait for a disk that may hang. */
+  /** The caller retries, so opening should fail rather than wait for a disk that may hang. */
   isTriedAgain?: boolean
-  /** Names what is known of this disk: random, and another one each time that a folder is opened at a path. */
+  /** Identifies this disk's index. It is random, and new each time a folder is opened at a path. */
   id: string
   /** The folder on this machine; absolute. */
   path: string
@@ -161,40 +168,47 @@ export interface DiskOptions {
   lean?: boolean | undefined
   /** Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
-  /** Is told of changes in the directory. Without it scans never pause. */
+  /** Notified of changes in the directory. Without it scans never pause. */
   activity?: Activity | undefined
+  /** The watcher can lose events without notice, so scans never pause. */
   scansAlways?: boolean | undefined
+  /** Unset for a folder that has been open here since potluck 0.4 or earlier. */
+  skipsSystemFiles?: boolean | undefined
   /** Without it the selection does not follow renames. */
   keeper?: SelectionKeeper | undefined
   /** Without it the store takes content until its disk is full. */
   room?: StoreRoom | undefined
-  /** The time by which replaced files expire. */
+  /** The measure of elapsed time by which replaced files expire. */
   passed: Pick<PassedTime, 'expiredBeforeMs'>
 }
 
-/** How a disk is doing. */
+/** The status of a folder's local directory. */
 export interface DiskStatus {
-  /** `paused`: it neither reads nor writes, and `why` says what for. */
+  /** `paused`: it neither reads nor writes, and `why` gives the reason. */
   state: 'scanning' | 'writing' | 'watching' | 'paused'
   why?: string | undefined
-  /** Why what people do on this disk does not get into the folder now. */
+  /** Why local changes cannot be recorded now. */
   failure?: string | undefined
   /** True while something is to be written or removed that has not failed, or is being tried again. */
   isWriting?: boolean
-  /** Why the writer's last step failed as a whole, as with a full home. */
+  /** Why the last step of writing files failed as a whole, for example because the store's disk is full. */
   writeError?: unknown
-  /** What is not written out yet, with the commonest reason if there is one. */
+  /** Files that are not written yet, with the most common reason, if any. */
   missing: { files: number; bytes: number; why?: string | undefined; cause?: 'full' | 'other' | undefined }
   /** Bytes of files that others have replaced, and that are kept for a while. */
   extraBytes: number
-  /** Of a lean or partial disk: the size of its files, to which the store refers. */
+  /** For a lean or partial disk: the size of its files, to which the store refers. */
   referencedBytes?: number | undefined
-  /** What is on this disk and cannot be shared. */
+  /** Local entries that cannot be shared. */
   problems: readonly Problem[]
   warnings?: readonly Warning[]
+  /** The patterns of the system files that are left out. */
+  systemFiles?: readonly string[] | undefined
   /** Local changes that have been noticed and are not in the folder yet. */
   pending?: number
-  /** Of a receive-only disk. */
+  /** Some pending changes are deletions, which are shared once the deleting has stopped. */
+  isDeleting?: boolean
+  /** The unshared changes of a receive-only disk. */
   localChanges?: readonly LocalChange[]
   held?: Held | undefined
   comparison?: Comparison
@@ -221,16 +235,23 @@ export interface Volume extends Capabilities {
   path: string
 }
 
-/** What a local file has and other machines do not get. */
+/** Properties of a local file that are not sent to other machines. */
 export const unsentKinds = ['early date', 'special mode', 'hard links', 'local attributes'] as const
-/** What a received file could not be given. `journal`: it belongs to a database and was not written at all. */
+/**
+ * Properties that could not be applied to a received file. `journal`: the file is a database's journal and was not
+ * written at all.
+ */
 export const unappliedKinds = ['date', 'mode', 'owner', 'group', 'extended attributes', 'journal'] as const
 export type Loss = (typeof unsentKinds)[number] | (typeof unappliedKinds)[number]
 
 export interface Warning {
   path: string
-  /** `syncthing rules`: it is an ignore file that applies on this disk only. */
-  losses: readonly (Loss | 'syncthing rules')[]
+  /**
+   * `syncthing rules`: the path is an ignore file that applies on this disk only. `evicted`: a lean disk has only its
+   * stub. `left behind`: it is ignored, and its directory has moved. `ignored before`: it stays ignored because a rule
+   * matches its path from before a move.
+   */
+  losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before')[]
 }
 
 export interface LocalChange {
@@ -241,17 +262,17 @@ export interface LocalChange {
 export const holdReasons = ['deleted', 'outdated', 'different', 'suspect', 'rolledBack'] as const
 export type HoldReason = (typeof holdReasons)[number]
 
-/** Paths that wait for the user's decision. `paths` has the first of them. */
+/** Paths that wait for the user's decision. `paths` lists only the first few. */
 export interface Held {
   files: number
   reasons: { reason: HoldReason; files: number }[]
   paths: { path: string; reason: HoldReason }[]
 }
 
-/** Of the files that were in the directory before the folder was opened there. */
+/** The comparison of the files that were in the directory before the folder was opened there. */
 export interface Comparison {
   isPending: boolean
-  /** Made since the peer started. */
+  /** The conflict copies made since the peer started. */
   conflictCopies: number
 }
 
@@ -270,16 +291,18 @@ export interface Problem {
   why: string
 }
 
-/** A folder on a disk. Its workers run only when something runs them. */
+/** A folder on a disk. The caller must run its workers. */
 export interface FolderDisk extends AsyncDisposable {
   readonly workers: readonly Worker[]
   /** True while it is fetching files to write them out, or about to. */
   readonly isFetching?: boolean
   status(): DiskStatus
-  /** What precedes every scan: loads the ignore rules and reports changes to them. Throws FOLDER_PAUSED. */
+  /** Runs before every scan: loads the ignore rules and reports changes to them. Throws FOLDER_PAUSED. */
   prepare?(options?: Abortable): Promise<void>
-  /** Looks at everything now; resolves when what was done before the call has been told to the state. */
+  /** Scans everything now. Resolves when all changes made before the call are in the state. */
   scan(options?: Abortable & { rehash?: boolean }): Promise<void>
+  /** Resolves when the deletions that have been noticed are in the state. Throws FOLDER_PAUSED. */
+  shareDeletions?(options?: Abortable): Promise<void>
   /** Resolves when every file of the state is on the disk or has failed to get there, or when the disk cannot be used. */
   untilWritten?(options?: Abortable): Promise<void>
   /** Why a selected file of the state is not in the directory; undefined if it is. */
@@ -288,17 +311,17 @@ export interface FolderDisk extends AsyncDisposable {
   accept?(options?: Choice): Promise<number>
   /** Undoes held files, and the local changes of a receive-only disk. */
   revert?(options?: Choice): Promise<Reverted>
-  /** True if anything is at this path in the directory, or that cannot be told. */
+  /** True if the path exists in the directory, or if that cannot be determined. */
   has?(path: string): Promise<boolean>
   /** True if the directory is the one that has been synchronized. */
   hasRoot?(): Promise<boolean>
-  /** True if the folder itself has been deleted, and is not merely on a disk that is away. */
+  /** True if the folder's directory has been deleted, and is not merely on an unmounted disk. */
   wasRemoved?(): Promise<boolean>
-  /** After it was closed: nothing is known any more of what lies there. The files stay. */
+  /** Drops the index of a closed disk. The files stay. */
   forget(): Promise<void>
 }
 
 export interface EditOptions extends Abortable {
-  /** Has content of the edits. It is flushed with the new state, if there is one. */
+  /** A writer that still buffers content of the edits. It is flushed with the new state, if there is one. */
   unflushed?: BlockWriter | undefined
 }

@@ -8,13 +8,14 @@ import fc from 'fast-check'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
 import { linksOf } from '../../src/content/files/unixfs/links.ts'
+import { openMemoryStore } from '../../src/content/store/memory.ts'
+import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import { userFiles } from '../../src/folders/disk/fs/user-files.ts'
 import { fileTimeOf, fileTimes } from '../../src/folders/map/dates.ts'
 import { rowBytes } from '../../src/folders/map/encoding.ts'
+import { standalonePolicy } from '../../src/folders/state/policy.ts'
 import { SharedState } from '../../src/folders/state/state.ts'
 import { attributesOf, encodeAttributes, mtimeOf } from '../../src/interfaces/s3/attributes.ts'
-import { openMemoryStore } from '../../src/content/store/memory.ts'
-import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import { parseTime } from '../../src/interfaces/webdav/resources.ts'
 import { temporaryFolder } from '../content/files/trees.ts'
 import { VirtualClock } from '../twins/clock.ts'
@@ -53,8 +54,9 @@ for (const mayUpgrade of [true, false])
     const clock = new VirtualClock()
     await using store = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
     const deps = { store, clock, log: silentLog }
-    const open = () => SharedState.open(deps, { id: 'id', writer: 'a~1' })
-    const state = Object.assign(await open(), { mayUpgrade: () => mayUpgrade })
+    const policy = { ...standalonePolicy, mayUpgrade: () => mayUpgrade }
+    const open = () => SharedState.open(deps, { id: 'id', writer: 'a~1', policy })
+    const state = await open()
     await state.put([{ names: ['old'], item: fileOf('', early) }])
     const again = await open()
     const { item } = await again.nodes.shownAt(again.state.top, ['old'])
@@ -80,7 +82,7 @@ test('a disk sends and receives early dates, and reports those that the folder c
   await world.saveElsewhere('ancient', 'ancient', { mtimeMs: fileTimes.earliestMs })
   await rest()
   assert.deepEqual(dates(), [0, early])
-  assert.equal(world.files.seenAt(`${root}/there`).mtimeMs, early)
+  assert.equal(world.files.statAt(`${root}/there`).mtimeMs, early)
   assert.deepEqual(world.disk.status().warnings, [{ path: 'ancient', losses: ['date'] }])
 })
 
@@ -88,7 +90,7 @@ test('real files, S3 and WebDAV give early dates', { skip: process.platform !== 
   const [folder, files] = [await temporaryFolder(context), userFiles({ random: seededRandom(1) })]
   writeFileSync(join(folder, 'old'), '')
   utimesSync(join(folder, 'old'), new Date(early), new Date(early))
-  assert.equal((await files.look(join(folder, 'old'))).mtimeMs, early)
+  assert.equal((await files.stat(join(folder, 'old'))).mtimeMs, early)
   assert.ok((await files.capabilities(folder, { mayWrite: true })).earliestMs < early)
   assert.equal(mtimeOf(attributesOf(fileOf('x', early - 500)).headers), early - 500)
   assert.deepEqual([parseTime(`${early / 1000}`), parseTime('Tue, 15 Jun 1965 00:00:00 GMT')], [early, early])

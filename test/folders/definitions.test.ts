@@ -1,10 +1,10 @@
-// Which values of a folder's definition are one folder, and the names of those that are not.
+// Which concurrent definitions of a name are merged into one folder, and how the others are renamed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { isName } from '../../src/content/records/names.ts'
 import { definitionOf, definitions } from '../../src/folders/registry/definitions.ts'
 import { distinctName } from '../../src/folders/registry/folder-names.ts'
-import { isName } from '../../src/content/records/names.ts'
 
 const read = (values) => {
   const siblings = values.map(([id, atMs]) => {
@@ -34,7 +34,7 @@ test('shared directories stay apart, and any other value makes them one folder',
   )
 })
 
-test('every machine comes to the same result, and no ID is dropped', () => {
+test('every machine computes the same result, and no ID is dropped', () => {
   const value = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.option(fc.nat(2), { nil: undefined }))
   fc.assert(
     fc.property(fc.array(value, { minLength: 1, maxLength: 5 }), (values) => {

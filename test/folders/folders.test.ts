@@ -1,5 +1,5 @@
-// Sharing, opening and closing folders on one machine, several at once too: each folder of the disk has one shared folder, and one
-// worker that looks after it.
+// Sharing, opening and closing folders on one machine, also concurrently: each directory belongs to one folder, and has
+// one worker.
 
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
@@ -8,20 +8,20 @@ import { sleep } from '../../src/base/clock.ts'
 import { codeOf } from '../../src/base/errors.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { seededRandom } from '../../src/base/random.ts'
-import { Block, codecs } from '../../src/core/block.ts'
-import type { PeerId } from '../../src/core/peer.ts'
-import { times } from '../../src/core/times.ts'
 import { linksOf } from '../../src/content/files/unixfs/links.ts'
-import { Folders, type FoldersDeps } from '../../src/folders/registry/folders.ts'
-import { folderLimits } from '../../src/folders/limits.ts'
-import { FolderRecords } from '../../src/folders/registry/records.ts'
-import { statusOfFolder } from '../../src/folders/open/status.ts'
 import { PinsError } from '../../src/content/pins/errors.ts'
 import type { Records } from '../../src/content/records/records.ts'
 import type { ShownSibling } from '../../src/content/records/types.ts'
 import { openMemoryStore } from '../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import type { Store } from '../../src/content/store/open.ts'
+import { Block, codecs } from '../../src/core/block.ts'
+import type { PeerId } from '../../src/core/peer.ts'
+import { times } from '../../src/core/times.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
+import { statusOfFolder } from '../../src/folders/open/status.ts'
+import { Folders, type FoldersDeps } from '../../src/folders/registry/folders.ts'
+import { FolderRecords } from '../../src/folders/registry/records.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { MemoryTable } from '../twins/table.ts'
 
@@ -150,7 +150,7 @@ beforeEach(async () => {
 
 const share = (name: string, path: string) => folders.share({ name, path, mode: 'both', keepMs: 1 })
 
-test('of two who share the same folder of the disk at once one hears that it is shared', async () => {
+test('one of two concurrent shares of a directory is refused because it is already shared', async () => {
   const tries = [share('photos', '/photos'), share('pictures', '/photos'), share('photos', '/photos')]
   const shared = await clock.until(Promise.allSettled(tries))
   assert.deepEqual(
@@ -166,7 +166,7 @@ test('of two who share the same folder of the disk at once one hears that it is 
   assert.deepEqual(watched, [])
 })
 
-test('a folder that is shared while the peer stops is not looked after by anybody', async () => {
+test('a folder that is shared while the peer stops leaves no worker running', async () => {
   await clock.until(share('photos', '/photos'))
   const sharing = share('notes', '/notes')
   await clock.until(folders[Symbol.asyncDispose]())
@@ -175,11 +175,11 @@ test('a folder that is shared while the peer stops is not looked after by anybod
   assert.deepEqual(watched, [])
 })
 
-test('what the records said of a folder that has ended does not close the one that took its name', async () => {
+test('a stale record of a removed folder does not close a new folder of the same name', async () => {
   await clock.until(share('photos', '/photos'))
   const late = Promise.withResolvers<void>()
   answer = late
-  await clock.advance(times.folderHeadsEveryMs)
+  await clock.advance(folderLimits.headsEveryMs)
   assert.equal(answer, undefined, 'nobody has asked for it')
   await clock.until(folders.end('photos'))
   await clock.until(share('photos', '/photos'))
@@ -188,29 +188,31 @@ test('what the records said of a folder that has ended does not close the one th
   assert.deepEqual(watched, ['/photos'])
 })
 
-test('a machine that has closed a folder is not counted on any more, though the news of it was missed', async () => {
+test('a machine that has closed a folder no longer counts, even if the notification was missed', async () => {
   const folder = await clock.until(share('photos', '/photos'))
   const { id } = folder.options
   const ben = new FolderRecords(slowRecords('B'))
   const root = Block.of(codecs.raw, Buffer.from('what ben has')).cid
   const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
-  await clock.until(ben.tell(id, { peer: 'B' as PeerId, ...head }))
-  await clock.advance(2 * times.folderHeadsEveryMs)
+  await clock.until(ben.publishHead(id, { peer: 'B' as PeerId, ...head }))
+  await clock.advance(2 * folderLimits.headsEveryMs)
   assert.deepEqual(
     folder.others.map(({ machine }) => machine),
     ['ben'],
   )
-  await clock.until(ben.untell(id, 'B' as PeerId))
-  await clock.advance(2 * times.folderHeadsEveryMs)
+  await clock.until(ben.removeHead(id, 'B' as PeerId))
+  await clock.advance(2 * folderLimits.headsEveryMs)
   assert.equal(folder.others.length, 0)
 })
 
-test('a machine that was forgotten is not counted on any more', async () => {
+test('a forgotten machine no longer counts', async () => {
   const folder = await clock.until(share('photos', '/photos'))
   const root = Block.of(codecs.raw, Buffer.from('what ben has')).cid
   const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
-  await clock.until(new FolderRecords(slowRecords('B')).tell(folder.options.id, { peer: 'B' as PeerId, ...head }))
-  await clock.advance(2 * times.folderHeadsEveryMs)
+  await clock.until(
+    new FolderRecords(slowRecords('B')).publishHead(folder.options.id, { peer: 'B' as PeerId, ...head }),
+  )
+  await clock.advance(2 * folderLimits.headsEveryMs)
   assert.equal(folder.others.length, 1)
   members.clear()
   assert.equal(folder.others.length, 0)
@@ -223,10 +225,10 @@ async function staysAfterClosing(meanwhile: (id: string, root: CID) => Promise<u
   const { cid } = state
   await clock.until(folders.close('photos'))
   await clock.until(meanwhile(options.id, cid!))
-  clock.jump(times.trashMs - 2 * times.folderLeftEveryMs)
-  await clock.advance(1.5 * times.folderLeftEveryMs)
+  clock.jump(times.trashMs - 2 * folderLimits.leftEveryMs)
+  await clock.advance(1.5 * folderLimits.leftEveryMs)
   assert.ok(store.pins.kept(`folder/${options.id}`), 'people notice a mistake within a week')
-  await clock.advance(2 * times.folderLeftEveryMs)
+  await clock.advance(2 * folderLimits.leftEveryMs)
   return store.pins.kept(`folder/${options.id}`) !== undefined
 }
 
@@ -241,10 +243,10 @@ test('the versions of a closed folder stay where another cluster has a folder of
 
 function tellWhole(id: string, root: CID) {
   const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
-  return new FolderRecords(slowRecords('B')).tell(id, { peer: 'B' as PeerId, ...head })
+  return new FolderRecords(slowRecords('B')).publishHead(id, { peer: 'B' as PeerId, ...head })
 }
 
-test('the versions of a closed folder go some days later if another machine has them', async () => {
+test('the versions of a closed folder are released after some days if another machine has them', async () => {
   assert.equal(await staysAfterClosing(tellWhole), false)
 })
 
@@ -253,7 +255,7 @@ test('the versions of a closed folder stay if another machine claims to have the
   assert.equal(await staysAfterClosing(tellWhole), true)
 })
 
-test('what members keep of a folder that has ended goes to the trash, and what is here some days later', async () => {
+test('the copies of a removed folder move to the trash, and its local data is released some days later', async () => {
   const end = async (id: string, root: CID) => {
     await new FolderRecords(slowRecords()).setPinned(id, [root.toString()])
     await folders.end('photos')
@@ -272,7 +274,7 @@ test('the versions of a folder that was brought back from the trash stay, though
   assert.equal(await staysAfterClosing(endAndRestore), true)
 })
 
-test('a folder does not come back in place of another that has taken its name, nor after a week', async () => {
+test('a removed folder cannot be restored over a new folder of its name, or after a week', async () => {
   const { state } = await clock.until(share('photos', '/photos'))
   await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
   await clock.until(folders.end('photos'))
@@ -283,14 +285,14 @@ test('a folder does not come back in place of another that has taken its name, n
   assert.deepEqual(await folders.ended.list({}), [])
 })
 
-test('what members keep of a folder is read and opened when its only machine is lost with its last change', async () => {
+test('a folder can be read and opened from its copies when its only machine is lost with its last change', async () => {
   const { state } = await clock.until(share('other', '/other'))
   await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
   const ben = new FolderRecords(slowRecords('B'))
   const root = Block.of(codecs.dagCbor, Buffer.from('lost')).cid
   const head = { root, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
   await clock.until(ben.set('photos', { id: 'bens', keepMs: 1 }, undefined))
-  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head }))
+  await clock.until(ben.publishHead('bens', { peer: 'B' as PeerId, ...head }))
   await clock.until(ben.setPinned('bens', [state.root]))
   assert.deepEqual(await clock.until(folders.picture('photos')), state.state.top!.picture)
   const opened = await clock.until(folders.join({ name: 'photos', path: '/photos', mode: 'both' }))
@@ -298,7 +300,7 @@ test('what members keep of a folder is read and opened when its only machine is 
   assert.deepEqual(opened.state.state.top?.picture, state.state.top!.picture)
 })
 
-test('a folder is open again after a crash before the others could hear that it was closed', async () => {
+test('a folder is open again after a crash that came before its closing was published', async () => {
   const { id } = (await clock.until(share('photos', '/photos'))).options
   const isTold = () => values.has(`folder-head/${id}/A`)
   const closing = folders.close('photos')
@@ -310,7 +312,7 @@ test('a folder is open again after a crash before the others could hear that it 
   assert.equal([...table.range({ from: 'open/' })].length, 0)
 })
 
-test('a machine says each day what time it is, though nothing changes', async () => {
+test('a machine publishes its time daily, even without changes', async () => {
   const { state, options } = await clock.until(share('photos', '/photos'))
   await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
   await clock.advance(5_000)
@@ -320,7 +322,7 @@ test('a machine says each day what time it is, though nothing changes', async ()
   assert.ok(head!.atMs > clock.nowMs() - 5_000)
 })
 
-test('a folder is not in step before its disk has been looked through, nor while another machine cannot use its own', async () => {
+test('a folder is not in sync before its first scan, or while another machine cannot use its disk', async () => {
   const folder = await clock.until(share('photos', '/photos'))
   const { state, disk, options } = folder
   await clock.until(state.edit([{ path: '2026', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
@@ -331,9 +333,9 @@ test('a folder is not in step before its disk has been looked through, nor while
   disk.status = () => ({ ...before, state: 'scanning' })
   const head = { root: state.cid!, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
   await clock.until(
-    new FolderRecords(slowRecords('B')).tell(options.id, { peer: 'B' as PeerId, ...head, trouble: 'full' }),
+    new FolderRecords(slowRecords('B')).publishHead(options.id, { peer: 'B' as PeerId, ...head, trouble: 'full' }),
   )
-  await clock.advance(2 * times.folderHeadsEveryMs)
+  await clock.advance(2 * folderLimits.headsEveryMs)
   assert.deepEqual(await reasons(), ['its directory is being scanned', 'full'])
 })
 
@@ -350,7 +352,7 @@ async function shareWithVersion() {
 
 async function hasVersionAfter(elapsedMs: number) {
   clock.jump(elapsedMs)
-  await clock.advance(2 * times.folderHeadsEveryMs)
+  await clock.advance(2 * folderLimits.headsEveryMs)
   return folders.need('photos').state.state.top?.oldestMs !== undefined
 }
 
@@ -402,7 +404,7 @@ async function sharedByBen() {
   const ben = new FolderRecords(slowRecords('B'))
   const head = { root: state.cid!, machine: 'ben', atMs: 0, files: 0, bytes: 0, why: undefined, isWhole: true }
   await clock.until(ben.set('photos', { id: 'bens', keepMs: 1 }, undefined))
-  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head }))
+  await clock.until(ben.publishHead('bens', { peer: 'B' as PeerId, ...head }))
   return { ben, head }
 }
 
@@ -425,7 +427,7 @@ test('a view publishes nothing, and its state is dropped when it is idle or afte
 test('nothing is written to a folder whose file list cannot be fetched', async () => {
   const { ben, head } = await sharedByBen()
   const root = Block.of(codecs.dagCbor, Buffer.from('lost')).cid
-  await clock.until(ben.tell('bens', { peer: 'B' as PeerId, ...head, root }))
+  await clock.until(ben.publishHead('bens', { peer: 'B' as PeerId, ...head, root }))
   await assert.rejects(clock.until(folders.write('photos', never, async () => assert.fail())), {
     code: 'FOLDER_PAUSED',
   })
@@ -437,9 +439,9 @@ test('a machine without a directory is not behind', async () => {
   await clock.until(folder.state.edit([{ path: '2027', before: undefined, now: { type: 'folder', mode: 0o755 } }]))
   const statusWith = async (keeps: 'all' | 'nothing') => {
     await clock.until(
-      new FolderRecords(slowRecords('B')).tell(folder.options.id, { peer: 'B' as PeerId, ...head, keeps }),
+      new FolderRecords(slowRecords('B')).publishHead(folder.options.id, { peer: 'B' as PeerId, ...head, keeps }),
     )
-    await clock.advance(2 * times.folderHeadsEveryMs)
+    await clock.advance(2 * folderLimits.headsEveryMs)
     // Version expiry has changed the state meanwhile, and this disk writes nothing by itself.
     await folder.state.written(folder.state.root)
     const { state, machines } = await clock.until(statusOfFolder(folder))

@@ -1,24 +1,25 @@
-// What a member that lies can tell of a folder: it is refused, or does no harm, and the folder can be edited and opened again.
+// Forged folder states from a malicious member are refused or harmless, and the folder can still be edited and
+// reopened.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '@ipld/dag-cbor'
 import type { CID } from 'multiformats/cid'
 import { silentLog } from '../../src/base/log.ts'
+import { linksOf } from '../../src/content/files/unixfs/links.ts'
+import type { Records } from '../../src/content/records/records.ts'
+import { openMemoryStore } from '../../src/content/store/memory.ts'
+import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import { Block, codecs } from '../../src/core/block.ts'
-import { limits } from '../../src/core/limits.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import type { DagOptions } from '../../src/core/ports.ts'
-import { linksOf } from '../../src/content/files/unixfs/links.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
 import { encodeState, nodes } from '../../src/folders/map/encoding.ts'
 import { emptyRow } from '../../src/folders/map/entries.ts'
 import { fetchMap } from '../../src/folders/map/fetch.ts'
 import type { Directory, Entry, Row, State } from '../../src/folders/map/types.ts'
 import { FolderRecords } from '../../src/folders/registry/records.ts'
 import { SharedState } from '../../src/folders/state/state.ts'
-import type { Records } from '../../src/content/records/records.ts'
-import { openMemoryStore } from '../../src/content/store/memory.ts'
-import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { fileOf } from './machines.ts'
 
@@ -69,7 +70,7 @@ async function openFolder() {
   }
 }
 
-test('the name of a writer, which copies are called by, leads nowhere', async () => {
+test('a writer ID, which appears in the names of conflict copies, cannot contain a path', async () => {
   const { hear, paths } = await openFolder()
   for (const writer of ['/../../.config/autostart/x', '\\..\\x', 'a\nb']) {
     const honest = await lying({ 'a.desktop': { live: [entryOf('eve', 1), entryOf('eve', 2)] } })
@@ -90,23 +91,23 @@ test('a name that is in a directory twice is refused', async () => {
   assert.deepEqual(await paths(), ['note'])
 })
 
-test('directories that are in each other without end are refused', async () => {
+test('endlessly nested directories are refused', async () => {
   const { state, edit, paths } = await openFolder()
   const file = { live: [entryOf('eve~1', 1)] }
   let twice = await lying({ file })
   for (let level = 0; level < 40; level++) twice = await lying({ a: { below: twice }, b: { below: twice } })
   let deep = await lying({ file })
-  for (let level = 0; level <= limits.folderLevelsMax; level++) deep = await lying({ a: { below: deep } })
+  for (let level = 0; level <= folderLimits.levelsMax; level++) deep = await lying({ a: { below: deep } })
   for (const top of [twice, deep, { ...twice, oldestMs: 0 }]) {
     const told = await put(encodeState({ form: 1, vector: new Map([['eve~1', 1]]), forgottenMs: 1, top }))
     await assert.rejects(state.join(told), { code: 'FOLDER_INVALID' })
-    assert.throws(() => state.told.requireSound(told), { code: 'FOLDER_INVALID' }, 'nobody reads it later')
+    assert.throws(() => state.remote.requireSound(told), { code: 'FOLDER_INVALID' }, 'nobody reads it later')
   }
   await edit('other')
   assert.deepEqual((await paths()).sort(), ['note', 'other'])
 })
 
-test('each block of a map is fetched once, however often it is in it', async () => {
+test('each block of a map is fetched once, however often it is linked', async () => {
   const { state } = await openFolder()
   let twice = await lying({ file: { live: [entryOf('eve~1', 1)] } })
   for (let level = 0; level < 40; level++) twice = await lying({ a: { below: twice }, b: { below: twice } })
@@ -123,7 +124,7 @@ test('each block of a map is fetched once, however often it is in it', async () 
   assert.equal(fetched, 41)
 })
 
-test('nobody can count so much for others that they cannot write any more', async () => {
+test('a forged write count cannot stop other machines from writing', async () => {
   const { state, hear, edit, paths } = await openFolder()
   const most = Number.MAX_SAFE_INTEGER
   await hear({ vector: new Map([['anna~1', most]]), top: state.state.top })
@@ -143,9 +144,9 @@ test('files of any size are counted', async () => {
   assert.deepEqual((await paths()).sort(), ['d', 'd/a', 'd/b', 'note', 'other'])
 })
 
-test('what is more than can be kept is refused, and not kept', async () => {
+test('a state that exceeds the limits is refused, and not stored', async () => {
   const { hear, edit, paths } = await openFolder()
-  const count = limits.folderWritersMax * 0.6
+  const count = folderLimits.writersMax * 0.6
   const writers = (name: string) => new Map(Array.from({ length: count }, (_, at) => [`${name}${at}~1`, 1]))
   await hear({ vector: writers('eve') })
   await assert.rejects(hear({ vector: writers('mallory') }), { code: 'FOLDER_INVALID' })
@@ -159,13 +160,13 @@ test('what is more than can be kept is refused, and not kept', async () => {
   assert.deepEqual((await paths()).sort(), ['a', 'note', 'other'])
 })
 
-test('nobody can have forgotten what has not ended yet', async () => {
+test('a state cannot set the expiry cutoff for versions in the future', async () => {
   const { state, hear } = await openFolder()
   await hear({ forgottenMs: Number.MAX_SAFE_INTEGER })
   assert.equal(state.state.forgottenMs, clock.nowMs())
 })
 
-test('no machine tells what another one has, and garbage keeps no copies from being made', async () => {
+test('no machine can publish the head of another, and malformed records do not prevent replication', async () => {
   const [anna, eve] = ['anna', 'eve'] as PeerId[]
   const written: { key: string; value: Uint8Array }[] = []
   const siblings = (author = anna) => written.map(({ value }) => ({ value, author }))
@@ -191,7 +192,7 @@ test('no machine tells what another one has, and garbage keeps no copies from be
     isWhole: true,
     keeps: 'all',
   }
-  await records.tell('id', head)
+  await records.publishHead('id', head)
   assert.deepEqual(await records.heads('id'), [
     {
       ...head,

@@ -1,12 +1,12 @@
 // Ignore patterns as people write them, and which versions of an ignore file apply.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Block, codecs } from '../../src/core/block.ts'
-import { times } from '../../src/core/times.ts'
 import { ignoring } from '../../src/content/files/add/ignore.ts'
-import { Arrival } from '../../src/folders/open/arrival.ts'
+import { Block, codecs } from '../../src/core/block.ts'
 import { rulesInForce } from '../../src/folders/ignore/in-force.ts'
 import { matcherOf, parseRules } from '../../src/folders/ignore/patterns.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
+import { Arrival } from '../../src/folders/open/arrival.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 test('patterns match what their author meant, and no more', () => {
@@ -56,7 +56,7 @@ test('the first scan waits indefinitely for an announced state, and briefly if n
   const clock = new VirtualClock()
   const arrival = new Arrival(clock, false)
   assert.equal(arrival.afterRound({ hasState: false, isExpected: false }), false)
-  await clock.advance(100 * times.folderArrivalMs)
+  await clock.advance(100 * folderLimits.arrivalMs)
   assert.equal(arrival.afterRound({ hasState: false, isExpected: true }), false)
   assert.equal(arrival.afterRound({ hasState: false, isExpected: false }), true)
 })

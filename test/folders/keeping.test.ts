@@ -2,11 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { MeasuredDag } from '../../src/content/files/read/dag.ts'
 import { Block, codecs } from '../../src/core/block.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 import { times } from '../../src/core/times.ts'
-import type { MeasuredDag } from '../../src/content/files/read/dag.ts'
-import { Copying, type KeepingDeps } from '../../src/folders/replication/legacy.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
+import { type LegacyReplicationDeps, LegacyStatePinner } from '../../src/folders/replication/legacy.ts'
 import { VirtualClock } from '../twins/clock.ts'
 
 const cidOf = (text: string) => Block.of(codecs.raw, Buffer.from(text)).cid
@@ -52,7 +53,7 @@ function scene(open: { peer: string; root: string }[] = []) {
       return open.map(({ peer, root }) => ({ peer, root: cidOf(root), isWhole: true }))
     },
   }
-  const copying = new Copying(folder as never, deps as unknown as KeepingDeps)
+  const copying = new LegacyStatePinner(folder as never, deps as unknown as LegacyReplicationDeps)
   const step = async () => {
     for (let steps = 0; steps < 2; steps++) await copying.step(signal)
     assert.deepEqual(pinned, [...kept.keys()])
@@ -66,7 +67,7 @@ function scene(open: { peer: string; root: string }[] = []) {
   return { settings, clock, kept, step, change, told }
 }
 
-test('members keep as many more copies of a folder as are wanted now', async () => {
+test('members keep enough extra copies of a folder to reach the number that is currently required', async () => {
   const { settings, step } = scene()
   assert.deepEqual(await step(), [2])
   settings.copies = 4
@@ -75,11 +76,11 @@ test('members keep as many more copies of a folder as are wanted now', async () 
   assert.deepEqual(await step(), [])
 })
 
-test('what is new gets its copies although those that have the folder open sleep, and keeps them for some days', async () => {
+test('new content gets its copies while machines with the folder open sleep, and keeps them for some days', async () => {
   const open = ['ben', 'cleo'].map((peer) => ({ peer, root: 'a state' }))
   const { settings, clock, step } = scene(open)
   assert.deepEqual(await step(), [], 'all have it open')
-  for (const { peer } of open) settings.awayMs.set(peer, times.folderLateMs)
+  for (const { peer } of open) settings.awayMs.set(peer, folderLimits.lateMs)
   assert.deepEqual(await step(), [], 'they have what they had')
   settings.state = 'a new state'
   assert.deepEqual(await step(), [2])
@@ -90,15 +91,15 @@ test('what is new gets its copies although those that have the folder open sleep
   assert.deepEqual(await step(), [])
 })
 
-test('one that sleeps counts where nobody could keep a copy in its place', async () => {
+test('a sleeping machine counts as a copy if no member could replace it', async () => {
   const open = ['ben', 'cleo', 'dora', 'emil'].map((peer) => ({ peer, root: 'a state' }))
   const { settings, step } = scene(open)
-  for (const { peer } of open) settings.awayMs.set(peer, times.folderLateMs)
+  for (const { peer } of open) settings.awayMs.set(peer, folderLimits.lateMs)
   settings.state = 'a new state'
   assert.deepEqual(await step(), [])
 })
 
-test('of a later state only what is new is measured, until that has added up', async () => {
+test('only the additions of a later state are measured, until they exceed a threshold', async () => {
   const { settings, clock, step, told } = scene()
   for (const state of ['first', 'second', 'third']) {
     settings.state = state
@@ -111,18 +112,18 @@ test('of a later state only what is new is measured, until that has added up', a
   assert.deepEqual(told.slice(3), [100])
 })
 
-test('of several that sleep as many count as there is nobody for', async () => {
+test('of several sleeping machines, only as many count as cannot be replaced', async () => {
   const open = ['ben', 'cleo', 'dora'].map((peer) => ({ peer, root: 'a state' }))
   const { settings, step } = scene(open)
-  for (const { peer } of open) settings.awayMs.set(peer, times.folderLateMs)
+  for (const { peer } of open) settings.awayMs.set(peer, folderLimits.lateMs)
   settings.state = 'a new state'
   assert.deepEqual(await step(), [1], 'emil is free')
 })
 
-test('members do not go on keeping what has been purged since', async () => {
+test('members release content that has been purged', async () => {
   const open = ['ben', 'cleo'].map((peer) => ({ peer, root: 'a state' }))
   const { settings, kept, step } = scene(open)
-  for (const { peer } of open) settings.awayMs.set(peer, times.folderLateMs)
+  for (const { peer } of open) settings.awayMs.set(peer, folderLimits.lateMs)
   settings.state = 'with a secret'
   await step()
   settings.awayMs.clear()

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PinsError } from '../../src/content/pins/errors.ts'
 import { streamOf } from '../../src/lab/sim/peer/program.ts'
-import { householdOf, minuteMs } from '../peer/idle/household.ts'
 import { client } from '../peer/buckets/buckets.ts'
+import { householdOf, minuteMs } from '../peer/idle/household.ts'
 
 const long = '文'.repeat(255)
 
@@ -44,7 +44,7 @@ for (const isPrivate of [false, true])
     assert.deepEqual(Object.values(a.tree()).sort(), ['from a', 'from b', 'put'])
   })
 
-test('a long name has no copy until every member can read it, and all else goes on', async (context) => {
+test('a long name has no copy until every member can read it, and other files keep synchronizing', async (context) => {
   const { a, b, house, rest } = await twoMachines(context)
   const refusal = async () => new PinsError('UPGRADE_NEEDED', 'needs a newer potluck')
   const outdated = context.mock.method(a.online.components.pins.pool.upgrades, 'longNamesRefusal', refusal)
@@ -61,7 +61,7 @@ test('a long name has no copy until every member can read it, and all else goes 
   assert.deepEqual([b.tree(), (await a.status()).problems], [{ short: 'short', [long]: 'long' }, []])
 })
 
-test('an entry that no folder can hold is reported, and all else goes on', async (context) => {
+test('an entry that no folder can hold is reported, and other files keep synchronizing', async (context) => {
   const { a, b, rest } = await twoMachines(context)
   const impossible = ['x'.repeat(1_025), '\ud800']
   for (const name of [...impossible, 'x'.repeat(1_024)]) a.save(name, 'text')

@@ -1,5 +1,5 @@
-// Machines that share a folder, at their plainest: each has the folder's state, and a disk that is a map from path to text. They
-// write to their disks, tell each other, and write out what came, all when they are told to.
+// A minimal model of machines that share a folder: each has the folder's state, and a disk that is a map from path to
+// text. The test decides when they edit their disks, exchange states and apply remote changes.
 import { Block, codecs } from '../../src/core/block.ts'
 import { wantedAfterEdits } from '../../src/folders/map/differences.ts'
 import { editState } from '../../src/folders/map/edits.ts'

@@ -1,7 +1,7 @@
 // Counts the blocks that one edit reads and writes at each stage, from the machine that makes it to the status on another.
 import assert from 'node:assert/strict'
 import type { Block } from '../../src/core/block.ts'
-import { limits } from '../../src/core/limits.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
 import { wantedAfterEdits } from '../../src/folders/map/differences.ts'
 import { editState } from '../../src/folders/map/edits.ts'
 import { changesIn, copiesIn } from '../../src/folders/map/history.ts'
@@ -94,8 +94,8 @@ export async function buildFolder(layout: Layout) {
 }
 
 async function status(nodes: Nodes, { top }: State): Promise<void> {
-  await copiesIn(nodes, top, limits.folderConflictsShown)
-  await changesIn(nodes, top, { most: limits.folderChangesShown })
+  await copiesIn(nodes, top, folderLimits.conflictsShown)
+  await changesIn(nodes, top, { most: folderLimits.changesShown })
 }
 
 /** Each stage starts with empty caches, except `status`, which follows the `firstStatus` of the earlier state. */
@@ -135,7 +135,7 @@ export async function assertBounded(layout: Layout): Promise<string> {
     assert.ok(isBounded, `${stage}: ${JSON.stringify(cost)}`)
   }
   // It lists up to 1,000 conflicts, and each may be in a node of its own.
-  const listed = Math.min(layout.conflicts?.count ?? 0, limits.folderConflictsShown)
+  const listed = Math.min(layout.conflicts?.count ?? 0, folderLimits.conflictsShown)
   assert.ok(firstStatus.readBytes <= 50_000 + 4_500 * listed, JSON.stringify(firstStatus))
   if (layout.conflicts) {
     const { edit, join, wanted } = await costsOfEdit(folder, `${layout.conflicts.directory}/note 0.txt`)

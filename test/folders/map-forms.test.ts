@@ -57,7 +57,7 @@ async function assertQueries(nodes: Nodes, before: State, { top }: State): Promi
   assert.deepEqual(await changesIn(nodes, top, { most: 7 }), (await allChanges(nodes, top)).slice(0, 7))
 }
 
-test('after every step, directories and queries are what reading all rows gives', async () => {
+test('after every step, directories and queries match the results computed from all rows', async () => {
   const property = fc.asyncProperty(histories, async ({ fillers, steps }) => {
     const nodes = nodesOver()
     const states = await start(nodes, fillers)
@@ -218,7 +218,7 @@ test('a put replaces what is shown, the given tag, or nothing', async () => {
   assert.equal(await copiesAfter(tag, 3), 1)
 })
 
-test('a version that a slow clock ended in the forgotten past does not keep two machines apart', async () => {
+test('a version that a slow clock ended before the expiry cutoff does not prevent convergence', async () => {
   const blocks = new MemoryBlocks()
   const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
   anna.state = await forgetVersions(anna.deps, anna.state, 1_000)

@@ -1,10 +1,10 @@
 // Random histories of a folder with many conflicts whose names compete, and a reference that describes a directory from all its rows.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
-import { Block, codecs } from '../../src/core/block.ts'
 import { packed } from '../../src/content/files/unixfs/dag-pb.ts'
 import { directoryBlocks } from '../../src/content/files/unixfs/directory.ts'
 import { unixfsV1 } from '../../src/content/files/unixfs/profiles.ts'
+import { Block, codecs } from '../../src/core/block.ts'
 import { nameBeside } from '../../src/folders/map/conflict-names.ts'
 import { encodeState } from '../../src/folders/map/encoding.ts'
 import type { Nodes } from '../../src/folders/map/nodes.ts'

@@ -1,5 +1,5 @@
-// The shared state of folders. Any number of machines write to their disks and hear of each other in any order; what should come
-// of it is computed by an oracle that knows only which text was on which disk when another took its place.
+// The shared state of folders. Any number of machines edit their disks and exchange states in any order. An oracle
+// computes the expected result, knowing only which text each edit replaced on its disk.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -71,7 +71,7 @@ async function meet(all: Machine[], order: readonly number[]): Promise<void> {
   for (const machine of all) await machine.writeOut()
 }
 
-test('whatever machines do and in whatever order they meet, all come to the same, and no text is lost', async () => {
+test('machines converge after any edits and any order of joins, and no text is lost', async () => {
   const orders = fc.uniqueArray(at, { minLength: machines, maxLength: machines })
   await fc.assert(
     fc.asyncProperty(steps, orders, async (steps, order) => {
@@ -97,7 +97,7 @@ test('whatever machines do and in whatever order they meet, all come to the same
   )
 })
 
-test('whatever was done since, a folder can be brought back to what it was at any time', async () => {
+test('a folder can be restored to any earlier time, whatever has changed since', async () => {
   const alone = fc.array(
     fc.oneof(
       fc.record({
@@ -149,7 +149,7 @@ async function conflict(): Promise<[Machine, Machine]> {
   return [anna, ben]
 }
 
-test('of two contents of one name both are there, under names that are the same everywhere', async () => {
+test('both contents of a conflict are kept, under the same names on every machine', async () => {
   const [anna, ben] = await conflict()
   assert.deepEqual(anna.tree, ben.tree)
   const names = Object.keys(anna.tree)
@@ -159,7 +159,7 @@ test('of two contents of one name both are there, under names that are the same 
   assert.equal(anna.state.top?.copies, 1)
 })
 
-test('who edits one side of a conflict keeps its name, and deleting the other side ends it', async () => {
+test('an edited side of a conflict keeps its name, and deleting the other side resolves the conflict', async () => {
   const [anna, ben] = await conflict()
   const copy = Object.keys(anna.tree).find((name) => name !== 'a.txt')!
   const other = anna.tree[copy]!
@@ -177,7 +177,7 @@ test('who edits one side of a conflict keeps its name, and deleting the other si
 })
 
 // Were every one of them compared with all others, this would take minutes.
-test('of a thousand conflicts at once every one is there, can be edited and can be ended', async () => {
+test('each of a thousand simultaneous conflicts is kept, can be edited and can be resolved', async () => {
   const blocks = new MemoryBlocks()
   const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
   const names = Array.from({ length: 1_000 }, (_, at) => `${at}.txt`)
@@ -198,7 +198,7 @@ test('of a thousand conflicts at once every one is there, can be edited and can 
   assert.deepEqual(ben.tree, Object.fromEntries(names.map((path) => [path, `${path} edited`]).sort()))
 })
 
-test('a machine that was away for a year changes nothing that others did meanwhile, and loses nothing of its own', async () => {
+test('a machine that was offline for a year reverts no changes of others, and loses none of its own', async () => {
   const blocks = new MemoryBlocks()
   const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
   for (const name of ['kept', 'deleted', 'edited', 'both']) await anna.write(name, name)
@@ -221,7 +221,7 @@ test('a machine that was away for a year changes nothing that others did meanwhi
   assert.deepEqual(anna.tree, expected)
 })
 
-test('two machines that have the same files agree without a change, and whoever has another time keeps it', async () => {
+test('two machines with the same files converge without a change, and each keeps its own modification times', async () => {
   const blocks = new MemoryBlocks()
   const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
   await anna.write('a', 'same')
@@ -232,7 +232,7 @@ test('two machines that have the same files agree without a change, and whoever 
   assert.deepEqual(ben.tree, { a: 'same' })
 })
 
-test('an edit whose tag was lost in a crash is taken for the same edit, and the next one for a later one', async () => {
+test('an edit that is repeated after a crash lost its tag is recognized, and the next edit supersedes it', async () => {
   const machine = new Machine('m')
   await machine.write('a', 'first')
   const before = machine.disk.get('a')!.tag
@@ -247,7 +247,7 @@ test('an edit whose tag was lost in a crash is taken for the same edit, and the 
   assert.equal(machine.state.top?.copies, 0)
 })
 
-test('what is purged is in no version, also not in those that others bring back', async () => {
+test('purged content is in no version, even after a join with machines that still had it', async () => {
   const blocks = new MemoryBlocks()
   const [anna, ben] = [new Machine('anna', blocks), new Machine('ben', blocks)]
   await anna.write('d/secret', 'secret')
@@ -261,7 +261,7 @@ test('what is purged is in no version, also not in those that others bring back'
   assert.equal(Object.values(anna.tree).at(-1), 'harmless')
 })
 
-test('one change among many names writes a few blocks, and the same names in another order the same ones', async () => {
+test('one change among many names writes few blocks, and the insertion order does not affect the blocks', async () => {
   const [one, other] = [new Machine('m'), new Machine('m')]
   const names = Array.from({ length: 400 }, (_, index) => `name ${index}`)
   const edits = names.map((path) => ({ path, before: undefined, now: fileOf('same text') }))
@@ -275,7 +275,7 @@ test('one change among many names writes a few blocks, and the same names in ano
   assert.equal(again?.toString(), one.state.top!.names.toString())
 })
 
-test('a large directory that is changed in place is as if it were made anew, and little is written', async () => {
+test('an incremental change of a large directory equals a rebuild, and writes little', async () => {
   const machine = new Machine('m')
   const { deps } = machine
   const all = Array.from({ length: 1_100 }, (_, at) => `${at} ${'long name '.repeat(24)}`)

@@ -1,4 +1,4 @@
-// The names of a directory as a tree of blocks, by itself.
+// Unit tests of the tree of blocks that stores the rows of one directory.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -12,7 +12,7 @@ import { fileOf, Machine } from './machines.ts'
 const rowOf = (count: number): Row => ({ ...emptyRow, purged: [{ writer: 'm', count }] })
 const countOf = (row: Row | undefined) => row?.purged.at(0)?.count
 
-test('what differs between two trees is found, whatever their shapes, and each name once', async () => {
+test('the differences between two trees of any shape are found, each name once', async () => {
   const writer = new MemoryBlocks()
   const nodes = new Nodes({ reader: writer, writer })
   // So long that a few dozen of them are more than one block.
@@ -42,7 +42,7 @@ test('what differs between two trees is found, whatever their shapes, and each n
   )
 })
 
-test('what a failed change wrote is not believed to be there', async () => {
+test('the blocks of a failed change are not assumed to be stored', async () => {
   const lost = new MemoryBlocks()
   const nodes = new Nodes({ reader: lost, writer: { put: async () => {} } })
   const change = async () => await nodes.change(undefined, new Map([['name', rowOf(1)]]), 2)

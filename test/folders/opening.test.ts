@@ -80,7 +80,7 @@ describe('reopening after missed changes', { concurrency: true }, () => {
   }
 
   for (const name of ['closed', 'purged', 'removed'])
-    test(`stale files go and local work stays (${name})`, async () => {
+    test(`stale files are removed and local work stays (${name})`, async () => {
       await shareWithBen(name, before)
       await ben.peer.folders.close(name)
       await missChanges(name)

@@ -38,7 +38,7 @@ test('a burst of saves keeps the version that stood before it, whether for days 
   }
 })
 
-test('what was current at each full hour stays, and any other time gives the right version or names the gap', () => {
+test('the version at each full hour is kept, and any other time gives the right version or reports the gap', () => {
   for (let seed = 1; seed <= 10; seed++) {
     const random = seededRandom(seed)
     const pick = (most) => Math.floor(random.unit() * most)

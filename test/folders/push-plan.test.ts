@@ -11,7 +11,7 @@ const member = fc.record({
   holds: fc.boolean(),
 })
 
-test('a push reaches every holder that is here, and makes as many copies as an append could', () => {
+test('a push reaches every online holder, and makes as many copies as an append could', () => {
   let plans = 0
   const check = (drawn, copies) => {
     const members = drawn.map((one, at) => ({ ...one, peer: `${at}`, state: 'joined', capacity: 1 }))

@@ -1,4 +1,4 @@
-// Rows are compared without encoding them; the answer is that of their bytes.
+// Comparing rows field by field gives the same result as comparing their encodings.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -41,7 +41,7 @@ const changed = fc.tuple(row, row, fc.nat(), fc.nat()).map(([a, b, part, at]): [
   return [a, { ...a, [key]: b[key] }]
 })
 
-test('two rows are the same if their bytes are', () => {
+test('two rows are equal if their encodings are', () => {
   const bytes = (row: Row) => Buffer.from(rowBytes.encode(['name', row])).toString('hex')
   const check = ([a, b]: [Row, Row]) => assert.equal(isSameRow(a, b), bytes(a) === bytes(b))
   fc.assert(fc.property(fc.oneof(changed, fc.tuple(row, row)), check), { numRuns: 2_000 })

@@ -1,4 +1,4 @@
-// Names beside a name: whatever a file is called, there is one that a disk can write.
+// The names of conflict copies: every file name yields one that a disk can store.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -15,7 +15,7 @@ test('the extension stays at the end', () => {
   assert.equal(nameBeside('notes.txt', tail), `notes (${tail}).txt`)
 })
 
-test('a long name is cut, wherever its last dot is', () => {
+test('a long name is truncated, wherever its last dot is', () => {
   fc.assert(
     fc.property(fc.nat(84), fc.constantFrom('aaa', '字'), (before, letters) => {
       const beside = nameBeside(`${letters.repeat(before)}.${letters.repeat(84 - before)}`, tail)

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { silentLog } from '../../src/base/log.ts'
-import { Block, codecs } from '../../src/core/block.ts'
-import { limits } from '../../src/core/limits.ts'
 import { linksOf } from '../../src/content/files/unixfs/links.ts'
-import { SharedState } from '../../src/folders/state/state.ts'
 import { openMemoryStore } from '../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../src/content/store/memory-disk.ts'
 import type { Store } from '../../src/content/store/open.ts'
+import { Block, codecs } from '../../src/core/block.ts'
+import { folderLimits } from '../../src/folders/limits.ts'
+import { SharedState } from '../../src/folders/state/state.ts'
 import { VirtualClock } from '../twins/clock.ts'
 import { fileOf } from './machines.ts'
 
@@ -59,7 +59,7 @@ async function withNote(
 
 const textBlock = (text: string) => Block.of(codecs.raw, Buffer.from(text))
 
-test('what has been purged is collected as soon as the disk has come to that', () =>
+test('purged content is collected as soon as the disk has applied that state', () =>
   withNote(async ({ store, state, save, writeOut }) => {
     await save('the secret is 1234')
     await save('it is blue')
@@ -72,7 +72,7 @@ test('what has been purged is collected as soon as the disk has come to that', (
     assert.equal(store.has(cid), false)
   }))
 
-test('it says what a folder costs besides its files', () =>
+test('the state reports how much space a folder takes besides its files', () =>
   withNote(async ({ state, save }) => {
     await save('1234')
     assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, referencedBytes: 0, versionsBytes: 0 })
@@ -82,7 +82,7 @@ test('it says what a folder costs besides its files', () =>
     assert.deepEqual(await state.cost(), { sharedBytes: 0, copiedBytes: 4, referencedBytes: 0, versionsBytes: 7 })
   }))
 
-test('what comes after a folder was closed is refused, and not lost with the next change', () =>
+test('a change after a folder was closed is refused, instead of being lost with the next change', () =>
   withNote(async ({ state, save, reopened }) => {
     await save('one')
     const again = await reopened()
@@ -92,15 +92,26 @@ test('what comes after a folder was closed is refused, and not lost with the nex
     assert.equal((await reopened()).root, again.root)
   }))
 
-test('after very many edits the disk is compared with everything, and after a few with those alone', () =>
+test('after very many edits all paths are compared with the disk, and after a few only the edited ones', () =>
   withNote(async ({ state, save, writeOut }) => {
     await save('first')
     const edit = (at: number) => ({ path: `${at % 100} ${at}`, before: undefined, now: fileOf('first') })
-    await state.edit(Array.from({ length: limits.folderSuspectsMost + 1 }, (_, at) => edit(at)))
+    await state.edit(Array.from({ length: folderLimits.changedPathsMax + 1 }, (_, at) => edit(at)))
     const { isAll, wanted } = state.changes()
     assert.ok(isAll)
-    assert.equal((await Array.fromAsync(wanted)).length, limits.folderSuspectsMost + 2)
+    assert.equal((await Array.fromAsync(wanted)).length, folderLimits.changedPathsMax + 2)
     await writeOut()
     await state.edit([edit(-1)])
     assert.equal(state.changes().isAll, false)
+  }))
+
+test('a change during a pass does not make the next pass list the same paths again', () =>
+  withNote(async ({ state, save, writeOut }) => {
+    await save('first')
+    await writeOut()
+    const { root, wanted } = state.changes({ isAll: true })
+    assert.equal((await Array.fromAsync(wanted)).length, 1)
+    await state.edit([{ path: 'other', before: undefined, now: fileOf('first') }])
+    await state.written(root)
+    assert.deepEqual(new Set(await Array.fromAsync(state.changes().wanted, ({ path }) => path)), new Set(['other']))
   }))

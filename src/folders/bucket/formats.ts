@@ -1,5 +1,5 @@
-// What the entries of a state's bucket tree carry in their extensions, and the lifecycle rules. Any writer of a folder can make
-// them, so whatever cannot be decoded counts as absent.
+// The encodings of the records in a state's bucket tree (stored in the entries' extensions) and of lifecycle rules. Any
+// writer of a folder can produce these bytes, so a record that cannot be decoded counts as absent.
 import {
   bytes,
   count,
@@ -38,14 +38,14 @@ export type Retention = TypeOf<typeof retention>
 
 const version = row('version', {
   key,
-  /** S3 shows its ID as `null`. */
+  /** True for the version whose ID S3 shows as `null`. */
   isNull: flag,
   isMarker: flag,
   writtenMs: time,
-  /** When it was first replaced, and when last. It becomes current again when its successors are deleted. */
+  /** When the version was first and last replaced. It becomes current again when its successors are deleted. */
   replacedMs: maybe(time),
   noncurrentMs: maybe(time),
-  /** That of the file. */
+  /** The extension of the file's own item, which holds its S3 metadata. */
   extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),
   tags,
   retention: maybe(retention),

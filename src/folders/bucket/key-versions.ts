@@ -1,12 +1,13 @@
-// The versions of one key in one state, as S3 sees them, and the puts that change them. The folder's file always is the latest one.
-// If a disk or another protocol has changed that file, its row *implies* versions and a delete marker, which the next change stores.
+// The S3 versions of one key in one state, and the puts that change them. The folder's file is always the latest
+// version; the bucket tree (tree.ts) stores the version records. If the file was changed outside S3, versions and a
+// delete marker are *implied* by its history in the map, and the next change through S3 stores them.
 import { sha256Text } from '../../core/block.ts'
-import type { DraftPut } from '../state/draft.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry, State } from '../map/types.ts'
 import { placeOfKey } from '../objects/key-place.ts'
 import { type DeleteMarker, type ObjectInfo, objectIn, type Place, placeAt, putsFor } from '../objects/rows.ts'
+import type { DraftPut } from '../state/draft.ts'
 import { isCommit } from '../state/writers.ts'
 import { type BucketSettings, decoded, tagRecords, type VersionRecord, versionRecords } from './formats.ts'
 import { idFor, isId, isSameId, nameOfKey, numberOf, pathOfId, versionRows } from './sequence.ts'
@@ -24,7 +25,7 @@ export function versionOf(id: string, entry: Entry | undefined): KeyVersion | un
   return record && entry?.item.type === 'file' ? { ...record, id, content: entry.item } : undefined
 }
 
-/** As the folder has it. */
+/** The version as a file item of the folder's map; undefined for a delete marker. */
 export function fileOf({ isMarker, extension, content: { extension: _, ...file } }: KeyVersion): FileItem | undefined {
   return isMarker ? undefined : { ...file, ...(extension && { extension }) }
 }
@@ -46,13 +47,13 @@ export class KeyVersions {
   readonly key: string
   readonly settings: BucketSettings
   readonly place: Place
-  /** Without versioning it is the only one, and never a marker. */
+  /** The newest version. Without versioning it is the only one, and never a delete marker. */
   latest: KeyVersion | undefined
   readonly #nodes: Nodes
   #directory: Directory | undefined
   /** The newest stored version, if `latest` is implied. */
   #displaced: KeyVersion | undefined
-  /** Newest first. */
+  /** Versions that the file's row implies but the bucket tree does not store yet, newest first. */
   #implied: KeyVersion[] = []
   #nextNumber = 0
   #hasTags = false
@@ -128,7 +129,7 @@ export class KeyVersions {
     return this.latest?.isMarker ? undefined : this.latest
   }
 
-  /** Newest first. `after` need not exist any more. */
+  /** Lists the versions that are older than the ID `after`, newest first. That version need not exist any more. */
   async *all(after?: string): AsyncGenerator<KeyVersion> {
     const id = after === 'null' ? (await this.find(after))?.id : after
     const before = id !== undefined && isId(id) ? pathOfId(id) : undefined
@@ -149,7 +150,7 @@ export class KeyVersions {
     return this.#read(id, (await placeAt(this.#nodes, this.#directory, pathOfId(id))).row?.live[0])
   }
 
-  /** Writes a file, or without one deletes the key. */
+  /** Returns the puts that add a version, or that delete the key if `file` is undefined. */
   async add(file: FileItem | undefined, annotated: Annotated, nowMs: number): Promise<DraftPut[]> {
     const { versioning } = this.settings
     const isNull = versioning === 'Suspended'
@@ -170,7 +171,7 @@ export class KeyVersions {
     ]
   }
 
-  /** Removes the latest version alone, or any others. */
+  /** Returns the puts that remove versions. Pass either the latest version alone, or any number of older ones. */
   async remove(...going: KeyVersion[]): Promise<DraftPut[]> {
     const [version] = going
     if (!version) return []
@@ -183,7 +184,7 @@ export class KeyVersions {
     return [...own, ...puts, ...this.#puts(next && { ...next, noncurrentMs: undefined })]
   }
 
-  /** Stores other annotations. */
+  /** Returns the puts that store a version's changed tags, retention or legal hold. */
   update(version: KeyVersion): DraftPut[] {
     return this.settings.versioning ? [...this.#impliedPuts(), ...this.#puts(version)] : this.#tagPuts(version)
   }

@@ -9,16 +9,24 @@ export const bucketLimits = {
   tagNameCharactersMax: 128,
   tagValueCharactersMax: 256,
   rulesMax: 1_000,
-  /** Lifecycle rules, CORS rules or a bucket's tags. They are stored in pieces that fit into an extension. */
+  /**
+   * The size of a bucket's lifecycle rules, CORS rules or tags. They are stored in pieces that fit into an extension.
+   */
   documentBytesMax: 512 * 1024,
   pieceBytes: 16 * 1024,
-  /** Earlier entries in a row of the bucket tree. All have the same content, so only the last is needed; a purge leaves a mark. */
+  /**
+   * Superseded entries that a row of the bucket tree collects before they are purged. All have the same content, so
+   * only the last is needed, but each purge leaves a marker in the row.
+   */
   revisionsKept: 4,
   /** Clients empty a bucket from the newest version to the oldest. Deletions within this time are undone together. */
   undoneTogetherMs: 600_000,
-  /** How long a clock that has jumped ahead is not believed, for locks and rules with longer periods. Holders have no such limit. */
+  /**
+   * How long locks and lifecycle rules distrust a clock that has jumped ahead, even if their period is longer. Holders
+   * apply no such limit.
+   */
   clockDoubtMs: 30 * dayMs,
-  /** How often an active peer looks for new rules or a new day, and the versions of one key that a commit expires. */
+  /** How often an active peer checks for new rules or a new day, and how many versions of a key one commit expires. */
   lifecycleCheckMs: 60_000,
   expiredTogether: 64,
 } as const

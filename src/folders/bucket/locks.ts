@@ -1,17 +1,17 @@
-// The locks on a bucket's versions, for whoever must enforce them outside S3.
+// Lists the locks on a bucket's versions for the code that enforces them outside S3.
 // Only the rows in which two states differ are read.
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { decoded, type Retention, versionRecords } from './formats.ts'
 
 export interface VersionLock {
-  /** It may have run out. */
+  /** The retention may have expired. */
   retention: Retention | undefined
   isHeld: boolean
   sizeBytes: number
 }
 
-/** The locks that the bucket tree `now` has and `before` had not. With the trees swapped, those that have gone or changed. */
+/** The locks that are in the bucket tree `now` but not in `before`. Swap the trees to get removed or changed locks. */
 export async function* locksSince(
   nodes: Nodes,
   before: Directory | undefined,

@@ -1,5 +1,5 @@
-// What the bucket tree adds to a folder's history. It still has a version after the file's own row has lost it to thinning, expiry or
-// a purge, and for the folder's retention period after S3 has deleted it.
+// Completes a folder's history from the bucket tree. That tree still has a version after thinning, expiry or a purge
+// has removed it from the file's own row, and keeps a version that S3 has deleted for the folder's retention period.
 
 import { type Change, newestFirst } from '../map/changes.ts'
 import { machineOf } from '../map/entries.ts'
@@ -14,8 +14,8 @@ import { decoded, versionRecords } from './formats.ts'
 import { fileOf, versionOf } from './key-versions.ts'
 import { nameOfKey, versionRows } from './sequence.ts'
 
-/** A version as an entry of the folder, for the time until it was first replaced. */
-export interface Stay {
+/** An S3 version as an entry of the folder's map, with the time at which it was first replaced. */
+export interface VersionPeriod {
   path: string
   entry: Entry
   untilMs: number
@@ -39,14 +39,14 @@ export async function versionsAt(
   state: State,
   names: readonly string[],
   { atMs, graceMs }: { atMs: number; graceMs: number },
-): Promise<Map<string, Stay>> {
-  const found = new Map<string, Stay>()
+): Promise<Map<string, VersionPeriod>> {
+  const found = new Map<string, VersionPeriod>()
   if (!state.bucket) return found
   const search = async (directory: Directory | undefined): Promise<void> => {
-    for await (const stay of staysIn(nodes, state.top, directory)) {
-      const { path, entry, untilMs, isWithdrawn } = stay
+    for await (const period of periodsIn(nodes, state.top, directory)) {
+      const { path, entry, untilMs, isWithdrawn } = period
       if (!isWithin(names, path)) return
-      if (entry.atMs <= atMs && atMs < untilMs + (isWithdrawn ? graceMs : 0)) return void found.set(path, stay)
+      if (entry.atMs <= atMs && atMs < untilMs + (isWithdrawn ? graceMs : 0)) return void found.set(path, period)
     }
   }
   const row = names.length > 0 ? (await placeAt(nodes, state.top, names)).row : undefined
@@ -56,12 +56,12 @@ export async function versionsAt(
   return found
 }
 
-export async function* staysOf(nodes: Nodes, { bucket, top }: State): AsyncGenerator<Stay> {
+export async function* versionPeriodsOf(nodes: Nodes, { bucket, top }: State): AsyncGenerator<VersionPeriod> {
   for await (const rows of nodes.groups(bucket?.names))
-    for (const [, { below }] of rows) yield* staysIn(nodes, top, below)
+    for (const [, { below }] of rows) yield* periodsIn(nodes, top, below)
 }
 
-/** As `historyOf`. For one file it adds the versions that its row has lost. */
+/** Like `historyOf`, but for a single file it adds the versions that only the bucket tree still has. */
 export async function historyWithBucket(
   nodes: Nodes,
   state: State,
@@ -72,7 +72,7 @@ export async function historyWithBucket(
   const own = (await placeAt(nodes, state.top, query.names)).row ? await historyOf(nodes, state.top, query) : []
   const listed = new Set(own.map(({ cid }) => cid?.toString()))
   const added: Change[] = []
-  for await (const { path, entry } of staysIn(nodes, state.top, directory)) {
+  for await (const { path, entry } of periodsIn(nodes, state.top, directory)) {
     const { item, atMs, dot } = entry
     if (added.length >= query.most) break
     if (item.type === 'file' && !listed.has(item.cid.toString()))
@@ -86,11 +86,11 @@ async function directoryOf(nodes: Nodes, { bucket }: State, names: readonly stri
   return key ? (await nodes.row(bucket?.names, nameOfKey(key)))?.below : undefined
 }
 
-async function* staysIn(
+async function* periodsIn(
   nodes: Nodes,
   top: Directory | undefined,
   directory: Directory | undefined,
-): AsyncGenerator<Stay> {
+): AsyncGenerator<VersionPeriod> {
   for await (const [id, { live, past }] of versionRows(nodes, directory, { withDeleted: true })) {
     const last = live[0] ?? past[0]
     const version = versionOf(id, last)

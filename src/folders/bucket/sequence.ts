@@ -1,5 +1,5 @@
-// Where the versions of a key are in the bucket tree. A version's ID begins with its number, and the digits of that number are its
-// path, so finding one, or the newest, reads a few small directories however many there are.
+// Locates the versions of a key in the bucket tree (tree.ts). A version's ID begins with its sequence number, whose
+// digits form its path. Finding any version therefore reads a few small directories, however many versions exist.
 import { sha256Text } from '../../core/block.ts'
 import { compareTexts } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -11,15 +11,17 @@ export const isId = (text: string): boolean => /^[0-9a-f]{32}$/.test(text)
 export const nameOfKey = (key: string): string => sha256Text(key, 'hex').slice(0, idDigits)
 export const numberOf = (id: string): number => Number.parseInt(id.slice(0, numberDigits), 16)
 
-/** A number is used again once its row has expired. `unique` tells the two versions apart. */
+/** Builds a version ID. A number is reused once its version has expired, so a hash of `unique` follows the number. */
 export function idFor(number: number, unique: string): string {
   return (number.toString(16).padStart(numberDigits, '0') + sha256Text(unique, 'hex')).slice(0, idDigits)
 }
 
-/** The number of a version that is not stored yet changes when earlier ones expire. */
+/**
+ * Compares IDs without their numbers: the number of a version that is not stored yet changes when earlier ones expire.
+ */
 export const isSameId = (a: string, b: string): boolean => a.slice(numberDigits) === b.slice(numberDigits)
 
-/** Below the directory of its key. Paths sort as the numbers do. */
+/** The path of a version, relative to the directory of its key. Paths sort in the order of the version numbers. */
 export function pathOfId(id: string): string[] {
   const digits = [...numberOf(id).toString(radix)].slice(0, -1)
   return digits.length === 0 ? [id] : [`z${digits.length}`, ...digits, id]

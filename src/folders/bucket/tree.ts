@@ -1,5 +1,6 @@
-// Writes entries into a state's bucket tree, and reads the bucket's settings from it. The tree is made of the map's rows, so it is
-// merged, replicated and expired like the files. docs/internals/formats.md has its layout.
+// Reads and writes a state's bucket tree: a second tree beside the files, with the S3 versions and the bucket's
+// settings. It has the same structure as the map, so it is merged, replicated and expired like the files.
+// docs/internals/formats.md has its layout.
 
 import { sameBytes } from '../../base/bytes.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
@@ -18,7 +19,7 @@ export interface BucketPut {
   bucketPath: string
   /** Undefined deletes the entry, which then stays for the folder's retention period. */
   item: (FileItem & { extension: Uint8Array }) | undefined
-  /** Deletes it too, but first stores the item if the row lacks it. */
+  /** Also deletes the entry, but first stores `item` if the row lacks it, so that the history has it. */
   isDeleted?: true
 }
 
@@ -43,7 +44,7 @@ export async function noteIn(
   return directory && (await nodes.row(directory.names, name))?.live[0]?.item.extension
 }
 
-/** The state must have form 3. Of several puts at one path the last counts. */
+/** Applies puts to the bucket tree; the last put for a path wins. The state's format (`form`) must be 3. */
 export async function putInBucket(
   deps: DirectoriesDeps,
   state: State,
@@ -84,12 +85,15 @@ export function settingsPuts(settings: BucketSettings): BucketPut[] {
   ]
 }
 
-/** That entry is written once. */
+/** When versioning was first configured: the time of the `versioned` entry, which is written only once. */
 export async function versionedSinceMs(nodes: Nodes, { bucket }: State): Promise<number> {
   return (await nodes.row(bucket?.names, 'versioned'))?.live[0]?.atMs ?? Number.POSITIVE_INFINITY
 }
 
-/** A document is stored in pieces within the map, so a member that can list the bucket never waits for it. */
+/**
+ * Reads a document such as the lifecycle rules. It is stored in pieces inside the map, so a member that can list the
+ * bucket never has to fetch it.
+ */
 export async function documentOf(nodes: Nodes, { bucket }: State, name: string): Promise<Uint8Array | undefined> {
   const directory = (await nodes.row(bucket?.names, name))?.below
   const pieces: Uint8Array[] = []

@@ -1,27 +1,27 @@
-// The changes that wait for a commit, and what each makes of a state.
+// Evaluates the changes that wait for a commit against a state, and answers their callers.
 // committer.ts commits them in batches.
 
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Block } from '../../core/block.ts'
-import type { PeerId } from '../../core/peer.ts'
 import type { Listed } from '../../content/pins/folder-set.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import type { DraftPut } from '../state/draft.ts'
+import type { Block } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { State } from '../map/types.ts'
+import type { DraftPut } from '../state/draft.ts'
 
 export interface Change {
   /** Changes of one key are ordered. */
   key: string
-  /** It must be in the store and leased, unless it comes as one block. */
+  /** The content must be in the store and leased, unless it is passed as a single `block`. */
   content: { cid: CID; sizeBytes: number; block?: Block | undefined } | undefined
-  /** What it changes of a state. It may be called again for a later one; what it throws refuses this change alone. */
+  /** Returns the puts for this state. May be called again with a later state. An exception rejects only this change. */
   decide(state: State): Promise<DraftPut[]>
 }
 
 export type Staged = Listed & { stagers: PeerId[] }
 
-export interface Waiting {
+export interface PendingChange {
   change: Change
   /** Its content, if that is staged already. */
   staged: Staged | undefined
@@ -29,11 +29,11 @@ export interface Waiting {
   done: PromiseWithResolvers<State>
   refusal?: { error: unknown } | undefined
   isIdle?: boolean
-  /** It was part of a commit that lost, and that a voter may still have. */
+  /** The change was part of a commit that lost a race, and a voter may still have that commit. */
   isOutvoted?: boolean
 }
 
-export async function decideAll(batch: readonly Waiting[], base: State): Promise<DraftPut[]> {
+export async function decideAll(batch: readonly PendingChange[], base: State): Promise<DraftPut[]> {
   const puts: DraftPut[] = []
   for (const one of batch) {
     Object.assign(one, { refusal: undefined, isIdle: true })
@@ -48,8 +48,15 @@ export async function decideAll(batch: readonly Waiting[], base: State): Promise
   return puts
 }
 
-/** A refusal promises that the change is never applied, so `erase` first removes the votes from which a recovery could take it. */
-export async function answerAll(batch: readonly Waiting[], state: State, erase: () => Promise<void>): Promise<void> {
+/**
+ * Resolves or rejects every change of a batch. A rejection promises that the change is never applied, so `erase` first
+ * removes the outvoted commits from which a recovery could revive it.
+ */
+export async function answerAll(
+  batch: readonly PendingChange[],
+  state: State,
+  erase: () => Promise<void>,
+): Promise<void> {
   for (const { refusal, isOutvoted, done } of batch)
     if (!refusal) done.resolve(state)
     else if (!isOutvoted) done.reject(refusal.error)

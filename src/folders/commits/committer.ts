@@ -1,5 +1,7 @@
-// Linearizable writes to a folder. Waiting changes are applied to a draft of the state, which no other machine merges. Its new blocks
-// are staged on a majority, and a compare-and-set of the register commits it. Only then does it become the folder's state.
+// Linearizable writes to a folder. Waiting changes are applied to a draft of the state, which no other machine merges.
+// The draft's new blocks are staged (stored provisionally) on a majority. A compare-and-set of the register, the record
+// that orders commits (register.ts), then makes the draft the folder's state. A commit is settled once the folder's
+// groups have proven copies of its blocks.
 
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
@@ -7,19 +9,19 @@ import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import { Turns } from '../../base/turns.ts'
-import type { Block } from '../../core/block.ts'
-import type { BlockWriter } from '../../core/ports.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Proven } from '../../content/pins/folder-set.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockWriter } from '../../core/ports.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { Draft, DraftPut } from '../state/draft.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import { trees } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import type { Draft, DraftPut } from '../state/draft.ts'
 import { readState } from '../state/state.ts'
-import { answerAll, type Change, decideAll, type Staged, type Waiting } from './changes.ts'
+import { answerAll, type Change, decideAll, type PendingChange, type Staged } from './changes.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { type Majority, majorityFor } from './majority.ts'
 import { MinorityReads } from './minority-reads.ts'
@@ -39,11 +41,11 @@ import { type SpaceNeed, spaceNeedOf } from './reserve.ts'
 import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 
 export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'records'> {
-  /** Something is staged, so `settle` has work. */
+  /** Called when manifests are staged, so that `settle` gets scheduled. */
   onStaged: () => void
 }
 
-/** Until `store` is called, the folder's state cannot change. */
+/** A draft whose blocks may still be in memory. The folder's state cannot change until `store` is called. */
 type Drafted = Draft & { unflushed: BlockWriter; store: () => Promise<unknown> }
 
 export class Committer {
@@ -51,16 +53,16 @@ export class Committer {
   readonly reads: MinorityReads
   readonly #deps: CommitterDeps
   readonly #folder: OpenFolder
-  /** Writes of the register. */
+  /** Serializes writes to the register. */
   readonly #turns = new Turns()
   readonly #settled = new Set<string>()
-  #waiting: Waiting[] = []
+  #waiting: PendingChange[] = []
   #running: Promise<void> | undefined
-  /** A state whose map a majority has. */
+  /** A state whose map is stored on a majority. */
   #durable: State | undefined
-  /** What this machine has written of the register last, or read in order to settle it. */
+  /** The register as this machine last wrote it, or as `settle` last read it. */
   #last: Register | undefined
-  /** The register after the last commit, if the state includes all of it. */
+  /** The register after the last commit, if the folder's state includes every commit in it. */
   #written: (Read & { before: string; atMs: number }) | undefined
   /** This machine's commits since a state was last covered by the groups. */
   #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
@@ -72,7 +74,10 @@ export class Committer {
     this.reads = new MinorityReads(deps, folder, this.view)
   }
 
-  /** Resolves with the state right after the change. Throws NO_ROOM, COPIES_UNAVAILABLE, QUORUM_UNAVAILABLE and what it throws. */
+  /**
+   * Commits a change and returns the state right after it. Throws NO_ROOM, COPIES_UNAVAILABLE, QUORUM_UNAVAILABLE and
+   * the errors of `change.decide`.
+   */
   async commit(change: Change, signal: AbortSignal): Promise<State> {
     const { content } = change
     let staged: Staged | undefined
@@ -93,7 +98,7 @@ export class Committer {
     return state
   }
 
-  /** Takes what the groups have by now off the register. True while some of it is left. */
+  /** Removes manifests from the register once the groups have their blocks. Returns true if it must be called again. */
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#last
     const register = this.#isBusy() && last ? last : (await this.view.sync(signal)).register
@@ -103,7 +108,7 @@ export class Committer {
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
     if (listed.size === 0) return this.#running !== undefined
     for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
-    // The next commit takes them off.
+    // While commits keep coming, the next one removes the settled manifests.
     if (this.#isBusy() || this.#settled.size === 0) return true
     await this.#turns.run(async () => {
       const read = await readRegister(this.#deps, this.view.id, { signal })
@@ -134,21 +139,22 @@ export class Committer {
   async #runAll(): Promise<void> {
     const { clock, stopped } = this.#deps
     while (this.#waiting.length > 0) {
-      const batch: Waiting[] = []
+      const batch: PendingChange[] = []
       try {
         await withDeadline(clock, 3 * commitTimes.deadlineMs, 'committing', (signal) => this.#run(batch, signal), {
           signal: stopped,
         })
       } catch (error) {
         this.#written = undefined
-        // Those that have waited for the same majority would each take as long to fail.
+        // If no batch was formed, fail all waiting changes: they need the same majority, and each would take as long to
+        // fail.
         for (const { done } of batch.length > 0 ? batch : this.#waiting.splice(0)) done.reject(error)
       }
     }
     this.#running = undefined
   }
 
-  async #run(batch: Waiting[], signal: AbortSignal): Promise<void> {
+  async #run(batch: PendingChange[], signal: AbortSignal): Promise<void> {
     const { clock, random, records } = this.#deps
     using lease = this.#folder.store.lease('a commit')
     await using writer = this.#folder.store.writer(lease)
@@ -161,7 +167,7 @@ export class Committer {
       this.#folder.requireRunning()
       const draft = await this.#draft(batch, writer, signal)
       const accepted = batch.filter(({ refusal }) => !refusal)
-      // Nothing confirms the state on which a change was refused, or changed nothing.
+      // A refused or empty change has no compare-and-set to confirm the cached register, so retry with a fresh read.
       if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) {
         await draft.store()
         continue
@@ -180,8 +186,11 @@ export class Committer {
     }
   }
 
-  /** A plain folder's draft is stored with its content and manifest, while others stage it. Sealing reads from the store. */
-  async #draft(batch: readonly Waiting[], unflushed: BlockWriter, signal: AbortSignal): Promise<Drafted> {
+  /**
+   * Applies a batch to a draft. A plain folder's draft is stored later, with its content and manifest, while other
+   * members stage it. A private folder's draft is stored at once, because sealing reads from the store.
+   */
+  async #draft(batch: readonly PendingChange[], unflushed: BlockWriter, signal: AbortSignal): Promise<Drafted> {
     const { state, replication } = this.#folder
     const [made, released] = [Promise.withResolvers<Draft>(), Promise.withResolvers<void>()]
     const decide = async (base: State): Promise<DraftPut[]> => {
@@ -201,9 +210,9 @@ export class Committer {
     return { ...(await (replication.set.isSealed ? store() : Promise.race([made.promise, stored]))), unflushed, store }
   }
 
-  /** At most one change of each key, the oldest first. */
-  #nextBatch(): Waiting[] {
-    const batch = new Map<string, Waiting>()
+  /** Takes the next batch from the queue: at most one change of each key, the oldest first. */
+  #nextBatch(): PendingChange[] {
+    const batch = new Map<string, PendingChange>()
     let manifests = 1
     this.#waiting = this.#waiting.filter((one) => {
       if (one.signal.aborted) return void one.done.reject(one.signal.reason)
@@ -235,12 +244,15 @@ export class Committer {
     return fits(register) || fits(withoutSettled(register, this.#settled))
   }
 
-  /** False if another commit has touched one of its keys meanwhile. */
-  async #commit(draft: Drafted, changes: readonly Waiting[], read: Read, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Stages a draft and enters it in the register. Returns false if another commit has touched one of its keys
+   * meanwhile.
+   */
+  async #commit(draft: Drafted, changes: readonly PendingChange[], read: Read, signal: AbortSignal): Promise<boolean> {
     const { state, replication } = this.#folder
     const small = changes.flatMap(({ change, staged }) => (change.content && !staged ? [change.content] : []))
     const contents = small.flatMap(({ cid, block }) => (block ? [] : [cid]))
-    // Finding it asks other members, and edits must not wait for them.
+    // Finding the durable state queries other members. Store the draft first, so that edits need not wait for them.
     if (!this.#durable) await draft.store()
     const durable = await this.#durableState(signal)
     const nodes = (
@@ -273,7 +285,8 @@ export class Committer {
       await state.adopt(draft, { isUrgent: this.#countUngrouped() })
     })
     const committing = this.#turns.run(async () => {
-      // The new state then shares a transaction with the register's replica.
+      // Adopt the draft as soon as the value is chosen, so that it shares a transaction with the register's local
+      // replica.
       let early: Promise<void> | undefined
       const onChosen = (): void => {
         early = adopt().catch(() => {})
@@ -290,7 +303,10 @@ export class Committer {
     return await committing.catch(unavailable)
   }
 
-  /** True if the groups should take the state now: at their usual pace, a fast writer would fill the register and have to wait. */
+  /**
+   * Counts a commit. Returns true if the state should be appended to the groups now: at their usual pace, a fast writer
+   * would fill the register and have to wait.
+   */
   #countUngrouped(): boolean {
     const { covered } = this.#folder.replication.set
     const since = covered?.toString()
@@ -314,7 +330,7 @@ export class Committer {
     return false
   }
 
-  /** Undefined if the register has another version by now. */
+  /** Writes the register with a compare-and-set. Undefined if it has changed since it was read. */
   async #write(next: Read, options: WriteOptions): Promise<Read | undefined> {
     const written = await writeRegister(this.#deps, this.view.id, next, options).catch((error: unknown) => {
       if (codeOf(error) !== 'VERSION_MISMATCH') throw error
@@ -353,7 +369,7 @@ export class Committer {
     return proven?.hasMap ? proven.state : undefined
   }
 
-  /** The covered state, and what a majority has proven of it. */
+  /** The last state that the groups cover, and which parts of it a majority has proven. */
   async #proven(signal: AbortSignal): Promise<(Proven & { state: State }) | undefined> {
     const { store, replication } = this.#folder
     const { covered } = replication.set
@@ -381,7 +397,7 @@ export class Committer {
     return majorityFor({ ...views, voters: records.votes.restrictedTo(), copies: copies() })
   }
 
-  /** Waits until no commit that a state includes is only staged. */
+  /** Waits until every commit that a state includes is settled, which means that proven groups have its blocks. */
   async #untilProven({ vector }: State, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps
     const isStaged = (): boolean =>

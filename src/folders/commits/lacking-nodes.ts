@@ -1,9 +1,9 @@
-// Finds the nodes of a commit's map that no member has. A commit is staged with its new nodes only, so after the loss of a majority
-// a survivor may have it without the commit before it.
+// Finds the nodes of a commit's map that no member has. Members receive only a commit's new nodes, so after the loss of
+// a majority a survivor may have a commit but lack the nodes of the preceding one.
 import type { CID } from 'multiformats/cid'
+import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { type WalkDeps, walkBlocks } from '../../core/walk.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 

@@ -1,20 +1,23 @@
-// The limits and times of commits, each with its reason.
-// The lengths of the register's lists are part of the stored format: a release refuses a longer one.
+// The limits and times of linearizable commits, each with its reason; committer.ts explains the terms. The lengths of
+// the register's lists are part of the stored format: existing versions of potluck refuse longer lists.
 const MiB = 1024 * 1024
 
 export const commitLimits = {
   /** Changes in one commit. */
   changesMax: 256,
-  /** Larger content is staged before it joins a commit, so that it holds up no other. */
+  /** Larger content is staged before it joins a commit, so that it does not delay the other changes. */
   inlineBytesMax: MiB,
   /** Blocks that travel in the request, which saves the round trips of a fetch. They must fit into a call. */
   pushedBytesMax: 1.5 * MiB,
   pushedBlocksMax: 2_048,
   /** Nodes of a draft that are staged from memory, before they are in the store. */
   nodesInMemoryMax: 256,
-  /** Manifests that wait for the folder's groups. Beyond that, writers wait. */
+  /** Staged manifests whose blocks the folder's groups do not have yet. At this limit, new commits wait. */
   stagedMax: 256,
-  /** Commits after which the groups are appended to at once. The rest of `stagedMax` lasts until they are proven. */
+  /**
+   * After this many commits the state is appended to the groups at once. The rest of `stagedMax` leaves room for the
+   * commits that arrive until those groups are proven.
+   */
   ungroupedMax: 96,
   /** Manifests of one commit, each for up to 16 GiB. */
   manifestsMax: 512,
@@ -23,40 +26,40 @@ export const commitLimits = {
   /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
   recentMax: 4,
   keyBytes: 4,
-  /** A lock of restic has about 150 bytes. */
+  /** The largest object that counts as a backup program's lock file. One of restic has about 150 bytes. */
   lockBytesMax: 1_024,
-  /** Free space that is not used up within `roomMs`. */
+  /** With this much free space, the last measurement is reused: it cannot be used up within `roomMs`. */
   plentyBytes: 1024 * MiB,
-  /** The slowest link on which staging is not given up, and the rate below which one more member is asked. */
+  /** Transfer rates for staging: below the first it times out, and below the second one more member is asked. */
   bytesPerMsMin: 100,
   bytesPerMsExpected: 10_000,
 } as const
 
 export const commitTimes = {
-  /** For a read or a commit, apart from the transfer of content. */
+  /** The timeout of a read or a commit, not counting the transfer of content. */
   deadlineMs: 20_000,
-  /** A member that has not answered by then is not waited for alone. */
+  /** If a member has not answered a staging request by then, another member is asked as well. */
   hedgeMs: 2_000,
-  /** How long a write waits for a second copy on a machine without a vote: at least, besides the transfer, and at most. */
+  /** How long a write waits for a second copy on a non-voter: `leastMs` plus the transfer time, up to `mostMs`. */
   secondCopy: { leastMs: 1_000, mostMs: 5_000 },
-  /** Such a machine is not waited for again so soon after it was too slow. */
+  /** How long a non-voter is skipped after it was too slow to take a second copy. */
   slowMs: 10_000,
-  /** For a read without a majority to merge the last commits, and how long a failure to do so is remembered. */
+  /** How long a read without a majority may take to merge the last commits, and how long a failure is cached. */
   minorityMergeMs: 5_000,
   minorityRetryMs: 30_000,
-  /** How long after a commit the next one does without reading the register. */
+  /** For this long after a commit, the next one reuses the register instead of reading it. */
   knownMs: 250,
-  /** How long the free space is not measured again while there is plenty. */
+  /** How long a measurement of free space is cached while there is plenty. */
   roomMs: 100,
   /** The longest random pause after a lost race, for each attempt. */
   contentionMs: 10,
-  /** How often the groups are asked while something is staged. */
+  /** How often the groups' proofs are checked while manifests are staged. */
   settleMs: 500,
   /** How long the writer of a commit has to settle it before other machines do. */
   orphanMs: 30_000,
   sweep: { firstMs: 2_000, mostMs: 60_000 },
-  /** How long a manifest is kept for a commit that has not been seen, besides the time that others may take to fetch it. */
+  /** How long a manifest is kept if its commit never appears in the register. The time to transfer it is added. */
   uncommittedMs: 300_000,
-  /** The same for one of a private folder that no writer settles. */
+  /** How long a private folder's committed manifest is kept if no writer settles it. */
   abandonedMs: 30 * 86_400_000,
 } as const

@@ -3,18 +3,21 @@ import type { View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 
 export interface Majority {
-  /** Machines that must have them. */
+  /** How many machines must have the blocks. */
   wanted: number
-  /** How many of those stage them. Storage machines count towards the majority of a private folder, and stage nothing. */
+  /**
+   * How many of the `wanted` machines receive the blocks by staging (staging.ts). Storage machines count towards the
+   * majority of a private folder, but get blocks only through its groups.
+   */
   staging: number
-  /** If some members have no vote: those whose staged copies count. */
+  /** The members whose staged copies count. Undefined if all members vote. */
   voters: ReadonlySet<PeerId> | undefined
 }
 
 interface Machines {
   /** Admins and members. */
   members: View
-  /** Everybody who may hold some of the folder. */
+  /** All machines that may hold part of the folder. */
   holders: View
   voters: readonly PeerId[] | undefined
   copies: number

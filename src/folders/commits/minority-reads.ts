@@ -1,5 +1,6 @@
-// Reads of a bucket when a majority cannot confirm its latest state. They merge only commits that were chosen, so they never affect
-// the order of writes, but a write that is under way can be visible to one read and not to the next.
+// Serves reads of a bucket when a majority cannot confirm its latest state. Such reads merge only commits that
+// consensus has chosen, so they never affect the order of writes. However, a write in progress can be visible to one
+// read and not to the next.
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
@@ -27,7 +28,7 @@ export class MinorityReads {
     this.#view = view
   }
 
-  /** Brings the state as far as the folder's policy requires. Throws QUORUM_UNAVAILABLE. */
+  /** Brings the state as up to date as the folder's read policy requires. Throws QUORUM_UNAVAILABLE. */
   async sync(signal: AbortSignal): Promise<Consistency> {
     const isDoubtful = !this.#deps.records.votes.hasMajority(registerPrefix + this.#view.id)
     const early = isDoubtful ? await this.#withoutMajority(signal) : undefined

@@ -1,11 +1,12 @@
-// Brings a folder's state up to its register, so that a read sees every commit that was acknowledged before it began.
+// Merges the commits listed in a folder's register (register.ts) into its state, so that a read sees every commit that
+// was acknowledged before the read began.
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
-import type { Membership } from '../../core/ports.ts'
 import { RecordsError } from '../../content/records/errors.ts'
+import type { Membership } from '../../core/ports.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import { lackingNodes } from './lacking-nodes.ts'
@@ -14,7 +15,7 @@ import { earlierCommits, manifestsIn, type Position, type Register } from './reg
 import { type Read, type RegisterDeps, readRegister } from './register-record.ts'
 
 export interface OrderedViewDeps extends RegisterDeps {
-  /** Everybody who may hold some of the folder. */
+  /** All machines that may hold part of the folder. */
   holders: (folder: OpenFolder) => Membership
   /** Throws if the folder has been removed, or replaced by another of its name. */
   requireCurrent: (folder: OpenFolder, signal: AbortSignal) => Promise<void>
@@ -28,7 +29,7 @@ export interface OrderedViewDeps extends RegisterDeps {
 export class OrderedView {
   readonly #deps: OrderedViewDeps
   readonly #folder: OpenFolder
-  /** States that no member has, each with the last commit of its writer that one has staged. */
+  /** Maps each state that no member has to the last commit of the same writer that some member has staged. */
   readonly #lost = new Map<string, Position | undefined>()
   #running: Promise<unknown> = Promise.resolve()
   /** A round that has not begun yet, which further callers can share. */
@@ -41,7 +42,10 @@ export class OrderedView {
     this.#folder = folder
   }
 
-  /** Machines that shared a folder under one name at once agree on the register when they have heard of each other. */
+  /**
+   * The register's ID. A folder that several machines created at once has several IDs; taking the lowest makes them
+   * agree on one register once they know of each other.
+   */
   get id(): string {
     return this.#folder.ids.toSorted()[0]!
   }
@@ -71,7 +75,7 @@ export class OrderedView {
     return this.withoutLost(read)
   }
 
-  /** Merges the commits of a register. It must be a value that was chosen. */
+  /** Merges the commits of a register, which must be a value that consensus has chosen. */
   async catchUp(register: Register, signal: AbortSignal): Promise<void> {
     if (!this.includes(register)) await this.committing
     // The latest commit usually includes the others.
@@ -83,7 +87,7 @@ export class OrderedView {
     return writers.every((position) => this.#hasSeen(position))
   }
 
-  /** A lost commit would never be settled, and no commit of the same key could follow it. */
+  /** Drops lost commits from the register: they would never be settled, and would block later commits of their keys. */
   withoutLost(read: Read): Read {
     if (this.#lost.size === 0) return read
     const { vector } = this.#folder.state.state
@@ -106,7 +110,7 @@ export class OrderedView {
     if (!isStaged) await this.#folder.mergeHeads(signal)
     if (this.#hasSeen(position)) return
     const holders = this.#deps.holders(this.#folder)
-    // The only machine that staged it may have been forgotten.
+    // The only machine that staged this commit may have been forgotten.
     const hasLostMembers = holders.claims().length !== holders.members().length
     const isIntact = isStaged && !set.isSealed && !hasLostMembers
     let probed = isIntact ? undefined : await set.probe([position.state], { signal })
@@ -142,7 +146,7 @@ export class OrderedView {
     }
     if (!last || this.#hasSeen(last)) return last
     const root = await set.stateOf(last.state, manifestsIn(register), { signal })
-    // It may build on a lost commit of another writer.
+    // This commit may build on a lost commit of another writer.
     if ((await lackingNodes(this.#deps, this.#folder, root, signal)).length > 0)
       return await this.#mergeEarlier(register, last, signal)
     await state.join(root, { signal })

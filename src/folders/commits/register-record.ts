@@ -1,11 +1,11 @@
-// Reads and writes the register of one folder as a strict record.
-// It knows the encoding and who may write it; register.ts decides what goes into it.
+// Reads and writes a folder's register, the strict record that orders its commits. This file handles the encoding and
+// checks the authors; register.ts decides the content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import type { PeerId } from '../../core/peer.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found, PutOptions } from '../../content/records/types.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
 export interface Read {
@@ -21,7 +21,7 @@ export interface RegisterDeps {
   isAuthor: (id: string, peer: PeerId) => boolean
 }
 
-/** Linearizable. Throws QUORUM_UNAVAILABLE. */
+/** A linearizable read. Throws QUORUM_UNAVAILABLE. */
 export async function readRegister(deps: RegisterDeps, id: string, { signal }: Abortable): Promise<Read> {
   const found = await deps.records.get(registerPrefix + id, { strict: true, signal })
   if (found.stale)
@@ -33,7 +33,7 @@ export async function readRegister(deps: RegisterDeps, id: string, { signal }: A
   return { register: registerIn(deps, found), version: found.context }
 }
 
-/** Throws VERSION_MISMATCH, after which nothing was written, and QUORUM_UNAVAILABLE, after which it may have been. */
+/** A compare-and-set. Throws VERSION_MISMATCH (nothing was written) or QUORUM_UNAVAILABLE (the outcome is unknown). */
 export async function writeRegister(deps: RegisterDeps, id: string, next: Read, given: WriteOptions): Promise<Read> {
   const options = { ...given, ifVersion: next.version }
   const { version } = await deps.records.put(registerPrefix + id, registers.encode(next.register), options)
@@ -54,7 +54,10 @@ export function mentions(
   )
 }
 
-/** Any member can write the record, and must not be able to block the folder with a value that nobody can use. */
+/**
+ * Decodes the register, ignoring malformed values and unauthorized authors: any member can write the record, and must
+ * not be able to block the folder that way.
+ */
 export function registerIn({ isAuthor }: Pick<RegisterDeps, 'isAuthor'>, { key, winner, siblings }: Found): Register {
   const values = (winner ? siblings : []).flatMap(({ value, author }) => {
     try {

@@ -1,5 +1,6 @@
-// The strict record that orders the commits of a folder. It names the last commit of each writer, and the manifests that members
-// keep until the folder's groups have those blocks. Commits that touch different keys need no order, since states merge. Pure.
+// The register: the strict record that orders the commits of a folder. It names the last commit of each writer, and the
+// staged manifests, whose blocks members keep until the folder's groups have them. Commits that touch different keys
+// need no order, since states merge. Pure.
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { bytes, cid, count, list, map, maybe, message, row, type TypeOf, text } from '../../core/shapes.ts'
@@ -10,7 +11,7 @@ import { commitLimits } from './limits.ts'
 
 const { writersMax, recentMax, changesMax, keyBytes, stagedMax, manifestsMax } = commitLimits
 
-/** `from`: the writer's count before it. */
+/** A recent commit: the writer's count before it, and the hashes of its keys. */
 const recent = row('commit', { from: count('count'), keys: bytes('keys', changesMax * keyBytes) })
 const staged = row('manifest', { count: count('count'), manifest: cid('manifest') })
 
@@ -25,7 +26,7 @@ const position = row('writer', {
 export type Position = TypeOf<typeof position>
 
 const register = map('register', {
-  /** Absent for a private folder. */
+  /** The folder's name. Absent for a private folder. */
   name: maybe(text('name', limits.recordKeyBytesMax)),
   /** Grows whenever writers are dropped. */
   era: count('era'),
@@ -41,17 +42,17 @@ export const emptyRegister: Register = { name: undefined, era: 0, writers: [] }
 export const registerPrefix = 'commit/'
 
 export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
-  /** What its author had seen, of the folder and of the register. */
+  /** The folder's version vector and the register's era on which the commit was based. */
   base: Vector
   era: number
   keys: readonly string[]
   manifests: readonly Position['state'][]
 }
 
-/** Stands for the settings of the bucket, on which every commit depends. No object has this key. */
+/** A pseudo-key for the bucket's settings, on which every commit depends. No object has this key. */
 export const settingsKey = ''
 
-/** False if a commit that its author had not seen may have touched one of its keys. */
+/** False if a concurrent commit, which the author of `commit` had not seen, may have touched one of the same keys. */
 export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
   const own = new Set(hashesIn(hashesOf([...commit.keys, settingsKey])))
   const isApart = ({ writer, count, recent }: Position): boolean => {
@@ -73,7 +74,8 @@ export function withCommit(before: Register, commit: Commit): Register {
     recent: [...(last?.recent ?? []), { from: base.get(writer) ?? 0, keys: hashesOf(commit.keys) }].slice(-recentMax),
     staged: [...(last?.staged ?? []), ...commit.manifests.map((manifest) => ({ count, manifest }))],
   }
-  // The new state stands for the commits that it includes. Only the latest writers are likely to race with anybody.
+  // A writer can be dropped if the new state includes its commits. Only the latest writers keep their lists of recent
+  // keys, since the others are unlikely to be in a race.
   const others = before.writers.filter((one) => one !== last)
   const kept =
     others.length < writersMax ? others : others.filter((one) => one.staged.length > 0 || !hasSeen(base, one))
@@ -81,7 +83,10 @@ export function withCommit(before: Register, commit: Commit): Register {
   return { ...before, era: before.era + Number(kept.length < others.length), writers }
 }
 
-/** After a recovery, a machine that was asleep can bring a concurrent value, with commits that only it has staged. */
+/**
+ * Merges concurrent registers, taking each writer's later position. After a recovery, a machine that was asleep can
+ * return with a concurrent value whose commits only that machine has staged.
+ */
 export function joinRegisters(a: Register, b: Register): Register {
   const isAhead = (one: Position): boolean =>
     !a.writers.some(({ writer, count }) => writer === one.writer && count >= one.count)
@@ -95,7 +100,7 @@ export function earlierCommits({ count, staged }: Position): Position['staged'] 
   return staged.filter((one, at) => one.count < count && staged[at + 1]?.count !== one.count)
 }
 
-/** `settled`: manifests whose blocks the groups have. */
+/** Removes the settled manifests, whose blocks the groups have. `settled` contains their `stagedId`. */
 export function withoutSettled(before: Register, settled: ReadonlySet<string>): Register {
   if (settled.size === 0) return before
   const writers = before.writers.map((one) => ({
@@ -105,7 +110,7 @@ export function withoutSettled(before: Register, settled: ReadonlySet<string>): 
   return { ...before, writers }
 }
 
-/** The same manifest may be staged again for a later commit. */
+/** Includes the writer and its count, because the same manifest may be staged again for a later commit. */
 export function stagedId({ writer }: Position, { count, manifest }: Position['staged'][number]): string {
   return `${writer} ${count} ${manifest}`
 }

@@ -1,5 +1,5 @@
-// The space that ordinary objects leave free. A backup program has to write before it can read or delete: restic needs a lock for
-// `restore`, and a new index too for `prune`. Pure.
+// Decides which writes may use the space reserve that ordinary objects leave free. A backup program has to write before
+// it can read or delete: restic needs a lock for `restore`, and also a new index for `prune`. Pure.
 import type { Change } from './changes.ts'
 import { commitLimits } from './limits.ts'
 
@@ -8,7 +8,7 @@ export interface SpaceNeed {
   mayUseReserve: boolean
 }
 
-/** A lock counts as a change of the map alone, because pins and other folders may have taken the reserve. */
+/** A small lock file counts as needing no space, because pins and other folders may have used up the reserve. */
 export function spaceNeedOf(changes: readonly Pick<Change, 'key' | 'content'>[]): SpaceNeed {
   const counted = changes
     .map(({ key, content }) => ({ directory: key.split('/').at(-2), bytes: content?.sizeBytes ?? 0 }))

@@ -1,13 +1,14 @@
-// Has the blocks of a commit staged on a majority: finds the new nodes of its map, and asks members until enough have them on disk.
+// Stages the blocks of a commit on a majority: finds the new nodes of its map, and asks members until enough have them
+// on disk.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { BlockWriter, Calls, Membership } from '../../core/ports.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Records } from '../../content/records/records.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { BlockWriter, Calls, Membership } from '../../core/ports.ts'
 import { below, type Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 import { commitLimits, commitTimes } from './limits.ts'
@@ -18,18 +19,18 @@ export interface StagersDeps {
   membership: Membership
   records: Pick<Records, 'votes'>
   copies: () => number
-  /** Members without a vote that were too slow with a second copy, and until when they are passed over. */
+  /** Non-voters that were too slow with a second copy, and until when they are skipped. */
   slowUntilMs: Map<PeerId, number>
   staging: Staging
   calls: Calls
-  /** Members that have said that they take blocks in a request. Those bypass the limits of block traffic. */
+  /** Members that accept blocks inside a staging request. Such blocks bypass the bandwidth limits. */
   unlimited: Set<PeerId>
   isUploadLimited: () => boolean
   clock: Clock
   random: Random
 }
 
-/** The nodes of a map that an earlier one lacks. A merge builds the UnixFS directories itself. */
+/** The map nodes of `now` that `before` lacks. UnixFS directories are omitted, since a merge rebuilds them. */
 export async function nodesSince(
   nodes: Nodes,
   now: Directory | undefined,
@@ -56,20 +57,23 @@ export async function nodesSince(
 }
 
 interface Wanted extends Abortable {
-  /** Machines that must have it. */
+  /** How many machines must stage the blocks. */
   count: number
-  /** If given, only these count. */
+  /** If given, only these members count towards `count`. */
   voters: ReadonlySet<PeerId> | undefined
   sizeBytes: number
   /** Asked first, since they will fetch these blocks anyway. */
   holders: ReadonlySet<PeerId>
-  /** Has the blocks that are not in this machine's store yet. */
+  /** Buffers the blocks that are not in this machine's store yet. */
   writer: BlockWriter
-  /** Flushes it, so that others can fetch them. */
+  /** Flushes `writer`, so that other members can fetch its blocks. */
   store: () => Promise<unknown>
 }
 
-/** The machines that have it. Throws NO_ROOM or COPIES_UNAVAILABLE. This machine keeps the blocks in any case, and counts if it gives space. */
+/**
+ * Returns the machines that have staged the blocks. This machine always keeps them, but counts only if it contributes
+ * storage. Throws NO_ROOM or COPIES_UNAVAILABLE.
+ */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps
   const isAlone = wanted.count === 1 && wanted.voters?.has(membership.self) && copies() > 1
@@ -85,7 +89,7 @@ export async function stageOnMajority(deps: StagersDeps, request: StageRequest, 
   return [...staged, ...second]
 }
 
-/** Gives a machine that is awake a moment to take a copy. Never throws: the folder's groups bring the copy later otherwise. */
+/** Waits briefly for an online non-voter to stage a copy. Never throws: on failure, the groups make the copy later. */
 async function stageSecondCopy(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, slowUntilMs, clock } = deps
   const { voters, sizeBytes, holders, writer, store, signal } = wanted

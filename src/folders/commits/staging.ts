@@ -1,5 +1,6 @@
-// Keeps the blocks of recent commits, for this machine and for others. Groups take about a second to prove a change, so a commit is
-// acknowledged once a majority has staged it. A manifest is kept for as long as the folder's register lists it.
+// Stages commits: provisionally stores their blocks, for this machine and for others. Groups take about a second to
+// prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept for as
+// long as the folder's register (register.ts) lists the manifest.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -8,6 +9,8 @@ import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { hasAllListed } from '../../content/pins/pool.ts'
+import type { PassedTime } from '../../content/pins/time/proven-time.ts'
 import { Block, keyOfBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -16,8 +19,6 @@ import { reservedOf, reserves } from '../../core/reserves.ts'
 import type { NamedRoots, Reason, RootsChange } from '../../core/roots.ts'
 import { bytes, cid, count, flag, list, maybe, message, row, sentence, type TypeOf, text } from '../../core/shapes.ts'
 import { counted, formatSize } from '../../core/units.ts'
-import { hasAllListed } from '../../content/pins/pool.ts'
-import type { PassedTime } from '../../content/pins/time/proven-time.ts'
 import { FoldersError } from '../errors.ts'
 import { commitLimits, commitTimes } from './limits.ts'
 import { manifestsIn, type Register, registerPrefix } from './register.ts'
@@ -28,7 +29,7 @@ export const stagingProtocol = '/potluck/staging/1'
 const request = row('request', {
   id: text('folder', limits.folderWriterCharactersMax),
   manifests: list('list of manifests', cid('manifest'), commitLimits.manifestsMax),
-  /** Of the files; a change of the map alone is taken on a full machine too. */
+  /** The size of the file content. A change without content is accepted even by a full machine. */
   contentBytes: count('size'),
   /** Some or all of the blocks; the rest is fetched. */
   blocks: list(
@@ -37,7 +38,10 @@ const request = row('request', {
     commitLimits.pushedBlocksMax,
   ),
   mayUseReserve: flag,
-  /** An edit of a directory has no manifests. The receiver merges it, and its own state keeps the blocks. */
+  /**
+   * Set for a pushed edit from a directory, which has no manifests. The receiver merges it, and its own state keeps the
+   * blocks.
+   */
   edit: maybe(row('edit', { base: cid('state'), state: cid('state') })),
 })
 export type StageRequest = TypeOf<typeof request>
@@ -56,11 +60,11 @@ export interface StagingDeps extends RegisterDeps {
   store: BlockStore & Pick<HeldBytes, 'heldBytes'> & { readonly pins: NamedRoots }
   fetcher: Fetcher
   membership: Membership
-  /** What this machine can still take of a folder. */
+  /** How many more bytes of a folder this machine can store. */
   freeBytes: (id: string) => Promise<number>
-  /** Has this machine settle the commits of a folder. False if that has been removed. */
+  /** Makes this machine settle the commits of a folder. Returns false if the folder has been removed. */
   adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
-  onLetGo: () => void
+  onReleased: () => void
   passed: Pick<PassedTime, 'expiredBeforeMs'>
   clock: Clock
   log: Log
@@ -69,7 +73,7 @@ export interface StagingDeps extends RegisterDeps {
 interface Staged {
   id: string
   manifest: CID
-  /** Wall time when it was staged, and the monotonic time since which this process has it. */
+  /** The wall time at which the manifest was staged, and the monotonic time at which this process first saw it. */
   atMs: number
   sinceMs: number
   contentBytes: number
@@ -77,7 +81,7 @@ interface Staged {
   isCommitted?: boolean
 }
 
-/** The name of a root says all about it, so that staging takes one write. */
+/** All metadata of a staged manifest is encoded in the name of its root, so that staging takes one write. */
 const prefix = 'staged/'
 const nameOf = ({ id, manifest, atMs, contentBytes }: Staged): string =>
   `${prefix}${atMs}/${contentBytes}/${manifest}/${id}`
@@ -116,7 +120,10 @@ export class Staging extends WakeableWorker implements Disposable {
     return `keeps ${counted(this.#staged.size, 'manifest')} until groups have their blocks`
   }
 
-  /** Durable when it resolves with undefined; otherwise why there is no room. `from`: the machine that has the blocks. */
+  /**
+   * Fetches the blocks from the machine `from` and keeps them. Returns undefined once they are durable, or the reason
+   * why there is no room.
+   */
   async stage(
     asked: StageRequest,
     from: PeerId,
@@ -148,7 +155,7 @@ export class Staging extends WakeableWorker implements Disposable {
     return this.#staged.values().reduce((sum, one) => sum + one.contentBytes, this.#comingBytes)
   }
 
-  /** Asking the disk for each commit would delay it. */
+  /** The free space for a folder. It is cached briefly, because querying the disk would delay every commit. */
   async #roomFor({ id, contentBytes }: StageRequest): Promise<number> {
     const [last, nowMs] = [this.#room, this.#deps.clock.monotonicMs()]
     const isRecent = last?.id === id && nowMs < last.untilMs
@@ -158,7 +165,7 @@ export class Staging extends WakeableWorker implements Disposable {
     return bytes
   }
 
-  /** Stores the blocks of a request. If they are complete, it keeps them too, and returns true. */
+  /** Stores the blocks sent with a request. If none is missing, it also keeps the manifest and returns true. */
   async #take(asked: StageRequest, lease: Lease, options: Abortable): Promise<boolean> {
     const { manifests, blocks } = asked
     if (blocks.length === 0) return false
@@ -170,7 +177,7 @@ export class Staging extends WakeableWorker implements Disposable {
     return isComplete
   }
 
-  /** Keeps blocks that are here, whether or not there is room for them. */
+  /** Protects manifests whose blocks are already stored from garbage collection, without checking for room. */
   async keep({ id, manifests, contentBytes }: StageRequest, writer?: RootsChange['writer']): Promise<void> {
     const { store, clock } = this.#deps
     const [atMs, sinceMs] = [Math.max(0, Math.round(clock.nowMs())), clock.monotonicMs()]
@@ -206,8 +213,8 @@ export class Staging extends WakeableWorker implements Disposable {
   }
 
   async #sweep(id: string, some: Staged[], ageOf: (staged: Staged) => number, signal: AbortSignal): Promise<void> {
-    const { store, adopt, onLetGo } = this.#deps
-    // One that is committed during the read may not be in its result.
+    const { store, adopt, onReleased } = this.#deps
+    // Collect these before the read: a manifest that is committed during the read may be missing from its result.
     const committed = new Set(some.filter(({ isCommitted }) => isCommitted))
     const { register } = await readRegister(this.#deps, id, { signal })
     this.noteListed(register)
@@ -228,10 +235,12 @@ export class Staging extends WakeableWorker implements Disposable {
     await store.pins.release(expired.map(nameOf), { kind: 'expired' })
     const over = [...ended, ...grouped, ...expired]
     for (const staged of over) this.#staged.delete(staged)
-    if (over.some((staged) => !committed.has(staged))) onLetGo()
+    if (over.some((staged) => !committed.has(staged))) onReleased()
   }
 
-  /** The wall clock only schedules the sweeps: a jump of it must not release a commit that is still being written. */
+  /**
+   * True once the period has passed in monotonic or proven time. A wall-clock jump must not release a running commit.
+   */
   #hasExpired({ atMs, sinceMs }: Staged, periodMs: number): boolean {
     const { clock, passed } = this.#deps
     return clock.monotonicMs() - sinceMs >= periodMs || atMs < passed.expiredBeforeMs(periodMs)

@@ -1,20 +1,23 @@
-// Which machines the plain groups of a converted folder must wait for. Pure.
-// A machine withdraws its plain head only when its state is proven in the private folder, so a head means that it is not.
-import type { PeerId } from '../../core/peer.ts'
+// Decides which machines must finish making a folder private before its plain groups are released. A machine withdraws
+// its plain head only once its state is proven in the private folder, so a remaining head means that the machine has
+// not finished. Pure.
+
 import type { Keeps } from '../../content/pins/folder-set.ts'
+import type { PeerId } from '../../core/peer.ts'
 
 export interface Dependant {
   peer: PeerId
-  /** Absent in releases without groups, which keep everything. */
+  /** How much of the folder the machine keeps. Absent for versions of potluck without groups, which keep everything. */
   keeps?: Keeps | undefined
   isAway: boolean
-  /** It has left, or may no longer write, so its changes would not be merged. */
+  /** The machine has left, or may no longer write, so its changes would not be merged. */
   isExcluded: boolean
 }
 
 /**
- * `heads`: the other machines that have one. `unreached`: members that did not list their records, of `members` in all.
- * An absent machine with the whole folder has all its changes in its own store. Any other may have left them to the groups.
+ * `heads`: the other machines that still have a plain head. `unreached`: the members that did not list their records.
+ * `members`: the number of all members. An offline machine that keeps the whole folder is not awaited, since its own
+ * store has all its changes. Any other machine's changes may exist only in the groups.
  */
 export function awaitedMachines(heads: readonly Dependant[], unreached: readonly PeerId[], members: number): PeerId[] {
   const depending = heads.filter(({ keeps = 'all', isAway, isExcluded }) => !isExcluded && (keeps !== 'all' || !isAway))

@@ -1,5 +1,6 @@
-// Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder then does
-// its own part when it hears of it, however late. jobs.ts names the stages, and docs/internals/architecture.md argues their safety.
+// Makes plain folders private. An admin starts and announces a conversion; every machine that has a state of the folder
+// then does its own part when it learns of the conversion, however late. jobs.ts lists the stages, and
+// docs/internals/architecture.md explains why they are safe.
 import type { Abortable } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -9,9 +10,9 @@ import { runWorkers, type StepResult, WakeableWorker } from '../../base/worker.t
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { levelIn } from '../../network/rights/state.ts'
-import type { Definition } from '../registry/definitions.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
-import { leftFolders, nowLeft } from '../registry/closed-folders.ts'
+import { closedRows, putClosedRow } from '../registry/closed-folders.ts'
+import type { Definition } from '../registry/definitions.ts'
 import { keptState } from '../state/roots.ts'
 import { type ConversionDeps, deleteJob, type Job, type Obstacle, storedJobs, storeJob } from './jobs.ts'
 import { conversionLimits } from './limits.ts'
@@ -26,7 +27,7 @@ interface Running {
   obstacle: Obstacle
   readonly copies: PlainCopies
   readonly turns: Turns
-  /** Stop listening to the plain folder's heads. */
+  /** Functions that unsubscribe from the plain folder's heads. */
   readonly stops: (() => void)[]
 }
 
@@ -35,7 +36,7 @@ const isMoved = ({ stage }: Job): boolean => stage !== 'preparing' && stage !== 
 export class Conversions extends WakeableWorker implements AsyncDisposable {
   readonly name = 'conversions of folders'
   readonly #deps: ConversionDeps
-  /** By the ID of the private folder; also those that are done. */
+  /** All conversions, including finished ones, by the ID of the private folder. */
   readonly #all = new Map<string, Running>()
   readonly #starting = new Turns()
   readonly #scope = new Scope()
@@ -63,7 +64,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return futureReaders(this.#deps)
   }
 
-  /** Takes the ID of the plain folder or of the private one. Undefined if nothing is left to do here. */
+  /**
+   * What a conversion waits for, by the ID of the plain or the private folder. Undefined if nothing is left to do here.
+   */
   obstacleOf(id: string): Obstacle | undefined {
     const running = this.#of(id)
     return running?.job.stage === 'done' ? undefined : running?.obstacle
@@ -76,8 +79,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * The plain folders whose groups only wait to be released, so that the copies of their successors are what counts. It leaves out
-   * one that is still open here, and those that it cannot find out about.
+   * The IDs of converted plain folders whose groups only wait to be released; for safety, the copies of their private
+   * successors count instead. Omits folders that are still open here, and those whose records cannot be read.
    */
   async replaced({ signal }: Abortable): Promise<string[]> {
     if (this.#deps.private.deps.ledger.state.folders.size === 0) return []
@@ -86,14 +89,15 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return [...new Set([...own, ...(listed ?? [])])].filter((id) => !openPlain(this.#deps, { ids: [id] }))
   }
 
-  /** True for a private folder whose plain folder is still open here, and stands for both. */
+  /** True for a private folder whose plain predecessor is still open here and is shown in its place. */
   isHidden(id: string): boolean {
     const job = this.#all.get(id)?.job
     return job !== undefined && !isMoved(job) && openPlain(this.#deps, job) !== undefined
   }
 
   /**
-   * Returns the ID of the private folder, from when on the conversion goes on by itself. Until then a failure changes nothing.
+   * Starts a conversion and returns the ID of the private folder. From then on the conversion continues in the
+   * background; an earlier failure changes nothing.
    * Throws ROLE_REFUSED, FOLDER_UNKNOWN, FOLDER_PAUSED and DISK_FULL.
    */
   start(name: string, options: Reporting & { signal: AbortSignal }): Promise<string> {
@@ -125,13 +129,15 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     })
   }
 
-  /** Takes up the rest of a conversion that this machine had no part in, such as after the loss of the admin's machine. */
+  /** Resumes a conversion that this machine had no part in, for example after the admin's machine was lost. */
   async resume({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
     const known = await this.#deps.records.get(name, options)
     if (known) this.#heard(known, id)
   }
 
-  /** Undefined unless the folder has been converted. True while commits that are staged for it may be nowhere else. */
+  /**
+   * True while the staged commits of a converted folder may be the only copy. Undefined if it has not been converted.
+   */
   async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
     const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)
     if (known) this.#heard(known, id)
@@ -139,7 +145,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return stage === undefined || stage === 'preparing' ? undefined : stage !== 'done'
   }
 
-  /** Works until this machine uses the private folder, and returns what hinders that. Throws what a stage throws. */
+  /**
+   * Advances a conversion until this machine uses the private folder, or returns the obstacle. Throws the stages'
+   * errors.
+   */
   async move(id: string, signal: AbortSignal): Promise<Obstacle | undefined> {
     const running = this.#of(id)
     if (!running || isMoved(running.job)) return undefined
@@ -147,7 +156,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return this.#of(id) !== running || isMoved(running.job) ? undefined : running.obstacle
   }
 
-  /** Does all that can be done now. A failure becomes the obstacle. */
+  /** Advances a conversion as far as possible. An error is recorded as its obstacle instead of being thrown. */
   async finish(id: string, signal: AbortSignal): Promise<void> {
     const running = this.#of(id)
     if (!running) return
@@ -163,10 +172,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { plain, records, table } = this.#deps
-    // The news may have come before this worker listened. Nothing else reads the record of a closed folder.
+    // An announcement may have arrived before this worker subscribed, and nothing else reads a closed folder's record.
     for (const { name } of this.#hasLooked
       ? []
-      : [...plain.all().map(({ options }) => options), ...leftFolders(table)]) {
+      : [...plain.all().map(({ options }) => options), ...closedRows(table)]) {
       const known = await records.get(name, { signal })
       if (known) this.#heard(known)
     }
@@ -199,7 +208,10 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return running
   }
 
-  /** `asked`: the plain or private ID of one that is taken up even if this machine has nothing of the folder. */
+  /**
+   * Adds a job for each announced conversion that affects this machine. `asked`: the plain or private ID of a folder
+   * that gets a job even if this machine has none of its data.
+   */
   #heard({ name, converted }: Definition, asked = ''): void {
     for (const { ids, to } of converted) {
       const isOpen = openPlain(this.#deps, { ids }) !== undefined
@@ -234,14 +246,14 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     if (stage === 'done') for (const stop of running.stops.splice(0)) stop()
   }
 
-  /** Returns the next stage, if the present one is over. */
+  /** Runs the current stage. Returns the next stage if it has completed, otherwise the obstacle. */
   async #attempt(running: Running, signal: AbortSignal): Promise<Job['stage'] | Obstacle> {
     const { job, copies } = running
     const { plain, membership, private: folders } = this.#deps
     const target = (await folders.current()).find(({ id }) => id === job.to)
     const { state } = folders.deps.ledger
     if (levelIn(state, job.to, membership.self) === 'none' && state.folders.get(job.to)?.readers.has(membership.self)) {
-      // It was revoked while it was away. Its files and its plain state stay.
+      // This machine's access was revoked while it was offline. Its files and its plain state stay.
       const open = job.stage === 'preparing' ? undefined : openPlain(this.#deps, job)
       if (open) await plain.close(open.options.name)
       return 'done'
@@ -255,10 +267,11 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const obstacle = await copies.releaseGroups(successor, signal)
     if (obstacle) return obstacle
     const open = target.folders.get(target.name)
-    // Without a directory, closing would take away writes that are in no proven group.
+    // Close the folder only once it is proven: without a directory, closing would lose writes that are in no proven
+    // group.
     if (job.wasClosed && open && open.options.path === undefined && !(await successor.unproven()))
       await target.folders.close(target.name)
-    // Mounts may have cached plain blocks of it.
+    // Mounts may have cached plain blocks of the folder.
     this.#deps.store.cache.recent.shrinkTo(0)
     this.#deps.headroom?.collect()
     return 'done'
@@ -289,7 +302,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const { plain, table, clock } = this.#deps
     const open = openPlain(this.#deps, job)
     if (open) await plain.close(open.options.name, { hasEnded: true })
-    await table.write(job.ids.map((id) => nowLeft(clock, { id, name: job.name }, true)))
+    await table.write(job.ids.map((id) => putClosedRow(clock, { id, name: job.name }, true)))
     await successor.dropRoots()
     return 'done'
   }

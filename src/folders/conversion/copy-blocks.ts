@@ -1,5 +1,6 @@
-// Copies the blocks of a plain state into the store of a private folder. Both use the same CIDs, so the state, its versions and
-// its snapshots stay what they are. Only CIDs of the plain folder are ever asked for, which every member knows.
+// Copies the blocks of a plain state into the store of a private folder. Both use the same CIDs, so the state, its
+// versions and its snapshots are unchanged. Requests name only CIDs of the plain folder, which every member already
+// knows.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -18,7 +19,10 @@ interface CopyOptions extends Abortable, Reporting {
   lease: Lease
 }
 
-/** Copies every node, and the content that no machine has encrypted. What nobody has is left out. Throws DISK_FULL. */
+/**
+ * Copies every node, and the content that no machine has encrypted yet. Skips blocks that no member has. Throws
+ * DISK_FULL.
+ */
 export async function copyNeeded(
   deps: ConversionDeps,
   target: PrivateFolder,
@@ -36,8 +40,8 @@ export async function copyNeeded(
 }
 
 /**
- * For a machine that keeps the whole folder: copies the content that it stores, as far as there is room. With an alias for each
- * block it need not fetch the ciphertext, and garbage collection frees what it has fetched already.
+ * For a machine that keeps the whole folder: copies its locally stored content, as far as there is room. Each block is
+ * also sealed, so that its ciphertext can be derived instead of fetched, and ciphertext already fetched can be freed.
  */
 export async function copyStored(
   deps: ConversionDeps,
@@ -61,7 +65,7 @@ export async function copyStored(
 
 /** Throws DISK_FULL unless the store has room for so many bytes besides its reserve. */
 export async function claimRoom({ headroom }: ConversionDeps, bytes: number): Promise<Disposable | undefined> {
-  // A refusal that stayed on record would count as the shortage of a folder.
+  // Clear the record of a refusal afterwards, or it would be reported as a folder that lacks space.
   const id = 'conversion'
   return await headroom
     ?.roomOf(id)
@@ -71,7 +75,7 @@ export async function claimRoom({ headroom }: ConversionDeps, bytes: number): Pr
 
 interface CopierParts extends Abortable, Reporting {
   writer: BlockWriter
-  /** Without it only what is here is copied. */
+  /** Without a session, only locally stored blocks are copied. */
   session?: FetchSession
 }
 
@@ -106,12 +110,12 @@ class Copier {
     await flush()
   }
 
-  /** The others are leased. */
+  /** Returns the blocks that the private store lacks, and leases the others. */
   lacking(blocks: readonly CID[]): CID[] {
     return blocks.filter((cid) => !this.#parts.writer.touch(cid))
   }
 
-  /** Durable when it resolves. */
+  /** Copies blocks into the private store, fetching them if needed. They are durable when this resolves. */
   async copy(blocks: readonly CID[]): Promise<void> {
     const { store, pins } = this.#deps
     const { session, writer, signal } = this.#parts
@@ -123,7 +127,7 @@ class Copier {
       else elsewhere.push(cid)
     })
     if (session && elsewhere.length > 0) {
-      // A fetch would search for half a minute.
+      // Probe first: fetching a block that no member has would search for half a minute.
       const absent = new Set((await pins.pool.groups.probe(elsewhere, { signal })).absent)
       const present = elsewhere.filter((cid) => !absent.has(cid))
       await eachOf(present, conversionLimits.blocksAtOnce, async (cid) => this.#put(await session.get(cid, { signal })))

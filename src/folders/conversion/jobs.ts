@@ -1,25 +1,27 @@
-// What this machine still has to do for a folder that is made private, as rows of the table of all folders.
-// Each stage can be repeated, so a restart goes on with the stage that was stored last.
+// Persists this machine's progress in making folders private, as rows of the table of all folders. Each stage is
+// idempotent, so a restart resumes at the stage that was stored last.
+
+import type { Store } from '../../content/store/open.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Fetcher, Table } from '../../core/ports.ts'
 import { flag, list, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
-import type { Store } from '../../content/store/open.ts'
 import { invalid } from '../errors.ts'
+import type { PrivateFolders } from '../private/private-folders.ts'
 import type { Folders } from '../registry/folders.ts'
 import type { FoldersDeps } from '../registry/folders-deps.ts'
-import type { PrivateFolders } from '../private/private-folders.ts'
 
 /**
- * `preparing`: the admin fills the private folder, and announces it. `moving`: this machine's state and directory go there.
- * `proving`: its plain state waits for the encrypted copies. `releasing`: so do the plain groups.
+ * `preparing`: the admin fills the private folder and announces it. `moving`: this machine moves its state and
+ * directory there. `proving`: it waits for the encrypted copies to be proven, then releases its plain state.
+ * `releasing`: it does the same for the plain groups.
  */
 const stages = ['preparing', 'moving', 'proving', 'releasing', 'done'] as const
 
 const id = text('id', limits.folderWriterCharactersMax)
 const job = row('conversion', {
   name: text('name', limits.recordKeyBytesMax),
-  /** Of the plain folder, and of the private one. */
+  /** The IDs of the plain folder. `to` is the ID of the private one. */
   ids: list('list of ids', id, limits.recordSiblingsHeldMax),
   to: id,
   stage: word('stage', stages),
@@ -50,7 +52,7 @@ export interface Obstacle {
   why?: string
 }
 
-/** Everything but `private` is that of the plain folders. */
+/** All dependencies except `private` are those that the plain folders use. */
 export interface ConversionDeps
   extends Pick<FoldersDeps, 'records' | 'table' | 'pins' | 'membership' | 'headroom'>,
     Pick<FoldersDeps, 'machine' | 'clock' | 'random' | 'log'> {

@@ -1,13 +1,16 @@
 // Limits and periods of making a folder private.
-// None of them can make a plain copy go sooner.
+// None of them can cause a plain copy to be released earlier.
 
 export const conversionLimits = {
-  /** Blocks about which the members are asked together. */
+  /** Blocks in one query for which of them the members have. */
   blocksProbed: 1_024,
   /** Blocks that are read or fetched at a time, each of up to 2 MiB. */
   blocksAtOnce: 8,
-  /** Between attempts. A change of the folder's heads or of the ledger ends the wait. */
+  /**
+   * The backoff between attempts to advance a conversion. A change of the folder's heads or of the ledger ends the
+   * wait.
+   */
   retry: { firstMs: 500, mostMs: 60_000 },
-  /** Between searches for blocks that the private folder lacks. Each goes through the whole folder. */
+  /** The backoff between searches for blocks that the private folder lacks. Each search walks the whole folder. */
   search: { firstMs: 5_000, mostMs: 3_600_000 },
 } as const

@@ -1,28 +1,30 @@
-// Moves this machine from the plain folder to the private one. The directory keeps its index, so no file is read, written or
-// compared, and edits that were never scanned are found as usual. It is attached only to a state that includes the plain one.
+// Moves this machine from the plain folder to the private one. The directory keeps its file index, so no file is read,
+// written or compared, and edits that were never scanned are found as usual. The directory is attached only once the
+// private folder's state includes the plain state.
 import { join } from 'node:path'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { pendingKey, relocationOf, setRelocation } from '../disk/index/closed-index.ts'
-import { Memory } from '../disk/index/file-index.ts'
+import { FileIndex } from '../disk/index/file-index.ts'
 import { groupsOf } from '../disk/scan/walk.ts'
+import { folderLimits } from '../limits.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import { privateTable } from '../private/tables.ts'
 import { keepsOf, type OpenFolderOptions, requireApart } from '../registry/open-options.ts'
 import { newWriter, openRows, putOpenRow } from '../registry/open-rows.ts'
-import { privateTable } from '../private/tables.ts'
 import { keptState, StateRoots } from '../state/roots.ts'
 import type { ConversionDeps, Job } from './jobs.ts'
 import type { Successor } from './successor.ts'
 
-/** Where the options of a directory are while it belongs to neither folder. */
+/** The table prefix under which a directory's options are stored while it belongs to neither folder. */
 const movingPrefix = ({ to }: Job): string => `moving/${to}/`
 
 export function openPlain({ plain }: Pick<ConversionDeps, 'plain'>, { ids }: Pick<Job, 'ids'>): OpenFolder | undefined {
   return plain.all().find(({ options }) => ids.includes(options.id))
 }
 
-/** Can be repeated. Throws DISK_FULL, and what opening a folder throws. */
+/** Moves this machine's state, snapshots and directory. Idempotent. Throws DISK_FULL and errors of opening a folder. */
 export async function moveOver(deps: ConversionDeps, job: Job, successor: Successor): Promise<void> {
   const { table, store } = deps
   const folder = openPlain(deps, job)
@@ -30,7 +32,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
     // The long part comes first, while the plain folder still serves its users.
     await folder.state.storeRoot()
     const isWhole = folder.state.roots.keeps === 'all'
-    if (folder.state.cid) await successor.takeIn(folder.state.cid, { isWhole })
+    if (folder.state.cid) await successor.mergePlain(folder.state.cid, { isWhole })
     await successor.open()
     await deps.plain.handOver(folder.options.name, (options) => {
       const { put, value } = putOpenRow(options)
@@ -41,7 +43,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
     throw new Error('the folder could not be opened when this peer started; see its log')
   for (const id of job.ids) {
     const root = keptState(store.pins, id)
-    if (root) await successor.takeIn(root)
+    if (root) await successor.mergePlain(root)
     await successor.takeLocalSnapshots(id)
     const closed = prefixed(table, `disk/closed.${id}/`)
     await copyRows(closed, prefixed(privateTable(table, job.to), `disk/closed.${job.to}/`))
@@ -72,16 +74,19 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
     ...(pending ? [{ put: pendingKey(writer), value: pending }] : []),
     setRelocation(writer, relocationOf(table, writer)),
   ])
-  // The disk records the locations of its blocks again, under their hidden names.
-  for (const some of groupsOf(new Memory(table, writer).all(), limits.folderEditsAtOnce))
+  // Drop the locations of plain blocks in these files. The private folder records them again under its hidden CIDs.
+  for (const some of groupsOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
     await store.references.forget(some.map(({ path }) => join(options.path!, path)))
   await moveProgress(deps, successor, options)
-  // A home that is rolled back to before the conversion goes on counting under the old name.
+  // Use a new writer ID: a home directory that is rolled back to before the conversion would keep using the old one.
   const author = newWriter(deps.machine(), deps.random)
   await target.folders.adopt({ ...options, name: target.name, id: target.id, author })
 }
 
-/** A partial directory follows the renames since the last state that it had completely. */
+/**
+ * Carries over the last state that the directory had fully applied. A partial directory follows renames from that
+ * state.
+ */
 async function moveProgress(
   { store }: ConversionDeps,
   { target }: Successor,

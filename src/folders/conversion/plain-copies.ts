@@ -1,16 +1,17 @@
-// The only part of a conversion that deletes anything: first this machine's plain state, then the plain groups on all machines.
-// Each goes only when the private folder includes it, and the safety model has found the encrypted copies proven.
+// Releases the plain copies of a folder that was made private: first this machine's plain state, then the plain groups
+// on all machines. Each is released only when the private folder includes its content and the encrypted copies are
+// proven.
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { registerPrefix } from '../commits/register.ts'
 import { registerIn } from '../commits/register-record.ts'
-import { forgetFolder } from '../registry/closed-folders.ts'
 import { hasSeen } from '../map/entries.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
-import { readState } from '../state/state.ts'
+import { forgetFolder } from '../registry/closed-folders.ts'
 import { keptState } from '../state/roots.ts'
+import { readState } from '../state/state.ts'
 import { awaitedMachines } from './awaited.ts'
 import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
 import { conversionLimits } from './limits.ts'
@@ -33,7 +34,7 @@ export class PlainCopies {
     const obstacle = own.length > 0 ? await this.#secure(successor, own, signal) : undefined
     if (obstacle) return obstacle
     for (const id of ids) {
-      await records.untell(id, membership.self, { signal })
+      await records.removeHead(id, membership.self, { signal })
       await forgetFolder(this.#deps, id, { kind: 'ended' })
     }
     await successor.dropRoots()
@@ -48,7 +49,7 @@ export class PlainCopies {
     const roots = await this.#roots(successor, signal)
     const obstacle = roots.length > 0 ? await this.#secure(successor, roots, signal) : undefined
     if (obstacle) return obstacle
-    // A machine that had not heard of the conversion may have written meanwhile.
+    // A machine that did not know of the conversion may have written meanwhile.
     const secured = new Set(roots.map(String))
     const isSame = (await this.#roots(successor, signal)).every((root) => secured.has(`${root}`))
     if (!isSame || (await this.#awaited(signal)).length > 0) return { waitingFor: 'copies' }
@@ -65,15 +66,17 @@ export class PlainCopies {
     return undefined
   }
 
-  /** Undefined once these states are part of the private folder, and that is proven. */
+  /**
+   * Merges these states into the private folder. Returns undefined once its copies are proven, otherwise the obstacle.
+   */
   async #secure(successor: Successor, roots: readonly CID[], signal: AbortSignal): Promise<Obstacle | undefined> {
     const { clock } = this.#deps
     for (const root of roots) {
       const state = await this.#read(root, signal)
       if (Array.isArray(state)) {
-        // With every member here, a state that none of them has is lost, and waiting does not help.
+        // Wait for absent members. If all are online and none has the state, it is lost, and waiting does not help.
         if (state.length > 0) return { waitingFor: 'machines', peers: state }
-      } else if (!includes((await successor.open()).state.state, state)) await successor.takeIn(root)
+      } else if (!includes((await successor.open()).state.state, state)) await successor.mergePlain(root)
     }
     const obstacle = await successor.unproven()
     if (obstacle?.waitingFor === 'lost' && clock.monotonicMs() >= this.#search.dueMs) {
@@ -84,7 +87,7 @@ export class PlainCopies {
     return obstacle
   }
 
-  /** If no member that is here has it: the members that may. */
+  /** Reads a state. If no reachable member has it, returns the unreachable members that may have it. */
   async #read(root: CID, signal: AbortSignal): Promise<State | PeerId[]> {
     const { store, fetcher, membership, pins } = this.#deps
     const { groups } = pins.pool
@@ -110,7 +113,7 @@ export class PlainCopies {
     return roots
   }
 
-  /** Also those without a state, whose index is on members that are away. */
+  /** True if plain groups remain, including those with no known state because their index is on offline members. */
   async #hasGroups(signal: AbortSignal): Promise<boolean> {
     for (const id of this.#job.ids) if (await this.#deps.pins.pool.hasGroups(id, { signal })) return true
     return false

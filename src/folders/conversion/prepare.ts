@@ -1,16 +1,16 @@
-// The admin's part: it makes the private folder, fills it, grants it to the members and announces it in the plain folder's record.
-// Until that record is written, the plain folder works as before on every machine.
+// The admin's part of making a folder private: it creates the private folder, fills it, grants it to the members and
+// announces it in the plain folder's record. Until that record is written, the plain folder works as before everywhere.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { may } from '../../core/rights.ts'
 import { readersIn } from '../../network/rights/state.ts'
-import type { Definition } from '../registry/definitions.ts'
 import { FoldersError } from '../errors.ts'
 import { readPolicyOf, setReadPolicy } from '../objects/read-policy.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import { setAccess } from '../private/access.ts'
 import type { PrivateFolder } from '../private/private-folder.ts'
+import type { Definition } from '../registry/definitions.ts'
 import { keptState } from '../state/roots.ts'
 import { claimRoom, copyNeeded } from './copy-blocks.ts'
 import type { ConversionDeps, Job, Obstacle } from './jobs.ts'
@@ -23,7 +23,10 @@ export function futureReaders({ membership, private: { deps } }: ConversionDeps)
     .flatMap(({ peer, state }) => (state !== 'left' && may(deps.ledger, peer, 'writeRecords') ? [peer] : []))
 }
 
-/** The long step, which leaves only garbage if it fails. `commit` runs while the copied blocks are leased. Throws DISK_FULL. */
+/**
+ * Creates the private folder and copies the blocks into it. A failure leaves only garbage and an empty folder, which
+ * the next attempt reuses. `commit` runs while the copied blocks are leased. Throws DISK_FULL.
+ */
 export async function copyFirst(
   deps: ConversionDeps,
   folder: OpenFolder,
@@ -32,7 +35,7 @@ export async function copyFirst(
   const { name } = folder.options
   let target = await unusedFolder(deps, name, options)
   if (!target) {
-    // The ledger keeps a folder for ever, so none is made for an attempt that cannot succeed.
+    // Check for room first: the ledger keeps a folder forever, so none is created for an attempt that cannot succeed.
     ;(await claimRoom(deps, folder.state.state.top?.bytes ?? 0))?.[Symbol.dispose]()
     const id = await deps.private.deps.keys.create(name)
     target = (await deps.private.current()).find((one) => one.id === id)!
@@ -42,7 +45,7 @@ export async function copyFirst(
   await commit(target)
 }
 
-/** One that an interrupted attempt has left. */
+/** Finds an empty private folder that an interrupted attempt has left behind. */
 async function unusedFolder(
   deps: ConversionDeps,
   name: string,
@@ -56,7 +59,10 @@ async function unusedFolder(
   return undefined
 }
 
-/** Throws ROLE_REFUSED, DISK_FULL, and what writing a record throws. */
+/**
+ * Publishes the private folder, grants access and records the conversion; returns an obstacle if it must wait. Throws
+ * ROLE_REFUSED, DISK_FULL, FOLDER_PAUSED and the errors of writing a record.
+ */
 export async function announce(
   deps: ConversionDeps,
   successor: Successor,
@@ -67,15 +73,15 @@ export async function announce(
   if (!(await target.records.get(name, { signal })))
     await target.folders.share({ name, id: target.id, path: undefined, mode: 'both', keepMs: known.keepMs, signal })
   await copySettings(plain, await successor.open(), target, signal)
-  // Later edits follow when the directory moves. Taking each in now might never end.
-  if (plain.state.cid && !(await successor.open()).state.cid) await successor.takeIn(plain.state.cid)
+  // Merge the plain state only once, or a busy folder might never finish. Later edits follow when the directory moves.
+  if (plain.state.cid && !(await successor.open()).state.cid) await successor.mergePlain(plain.state.cid)
   const open = await successor.open()
   if (!(await open.takeOver(signal))) {
     const { cause, why } = await open.replication.status({ signal })
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `its blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
-  // A reader that survives this machine finds the state only through its head.
+  // If this machine is lost, other readers can find the state only through its head.
   await open.publishNow(signal)
   deps.plain.guard.requireRight('makePrivate')
   const rights = deps.private.deps
@@ -99,7 +105,7 @@ async function copySettings(
     await folders.setRetention(name, { keepMs, historyMaxBytes: historyMaxBytes ?? 0 }, { signal })
   const reads = await readPolicyOf(plain, { signal })
   if (reads !== (await readPolicyOf(open, { signal }))) await setReadPolicy(open, reads, { signal })
-  // The state of an absent machine would bring these snapshots back.
+  // Copy the list of removed snapshots, or the state of an offline machine would bring them back.
   await plain.kept.snapshots.removals.refresh({ signal })
   const { removed, dismissedMs } = plain.kept.snapshots.removals
   const { removals } = open.kept.snapshots

@@ -1,5 +1,5 @@
-// The private folder that takes the place of a plain one. It takes in plain states as it would those of another machine, and says
-// whether its encrypted copies are proven.
+// The private folder that replaces a plain one. It merges plain states as it would another machine's states, and
+// reports whether its encrypted copies are proven.
 import type { CID } from 'multiformats/cid'
 import { idOf } from '../map/snapshots.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
@@ -12,7 +12,7 @@ export class Successor {
   readonly target: PrivateFolder
   readonly #deps: ConversionDeps
   readonly #signal: AbortSignal
-  /** Of the roots that keep copied blocks until they are proven. */
+  /** The name prefix of the roots that keep copied blocks until they are proven. */
   readonly #prefix: string
 
   constructor(deps: ConversionDeps, target: PrivateFolder, signal: AbortSignal) {
@@ -22,12 +22,12 @@ export class Successor {
     this.#prefix = `folder-converted/${target.id}/`
   }
 
-  /** Without a directory, unless it has one. Throws FOLDER_UNKNOWN. */
+  /** Returns the private folder, opening it without a directory if it is not open. Throws FOLDER_UNKNOWN. */
   open(): Promise<OpenFolder> {
     return this.target.folders.attach(this.target.name, this.#signal)
   }
 
-  /** `isWhole`: this machine keeps all of the folder. Throws DISK_FULL. */
+  /** Copies the blocks of a plain state. `isWhole`: this machine keeps all of the folder. Throws DISK_FULL. */
   async copy(root: CID, { isWhole = false } = {}): Promise<void> {
     const { store } = this.target
     using lease = store.lease('making a folder private')
@@ -37,18 +37,18 @@ export class Successor {
     await store.pins.keep(this.#prefix + root, root)
   }
 
-  /** Throws DISK_FULL, and what merging a state throws. */
-  async takeIn(root: CID, options?: { isWhole: boolean }): Promise<void> {
+  /** Copies a plain state and merges it into the private folder. Throws DISK_FULL, and the errors of merging. */
+  async mergePlain(root: CID, options?: { isWhole: boolean }): Promise<void> {
     if (!this.target.store.pins.kept(this.#prefix + root)) await this.copy(root, options)
     const folder = await this.open()
     await folder.state.join(root, { signal: this.#signal }).catch(async (error: unknown) => {
-      // Nodes of the map were on a machine that was away.
+      // The first copy may have missed map nodes on an offline machine. Copy again for the next attempt.
       await this.copy(root)
       throw error
     })
   }
 
-  /** The snapshots that only this machine keeps. */
+  /** Carries over the snapshots that only this machine keeps. */
   async takeLocalSnapshots(plainId: string): Promise<void> {
     const plain = new LocalRoots(this.#deps.store, plainId)
     if (!plain.root) return

@@ -1,7 +1,7 @@
 // Plans the edits that make a git directory valid after concurrent changes were merged file by file, and that keep every
 // machine's commits reachable. The plan depends only on the shared state, so machines that repair at once write the same files.
 import { Block, codecs, sha256Text } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
+import { folderLimits } from '../limits.ts'
 import { conflictRefName, originalOf } from '../map/conflict-names.ts'
 import { isShortName } from '../map/names.ts'
 import type { Edit } from '../types.ts'
@@ -14,11 +14,14 @@ export interface Repair {
   blocks: Block[]
 }
 
-/** Caches, scratch files and differently compressed copies of one object. The folder keeps the other copy as a version. */
+/**
+ * Files whose conflict copies can be deleted: caches, scratch files and differently compressed copies of one object.
+ * The folder keeps the deleted copy as a version.
+ */
 const expendable =
   /^(index|(ORIG|FETCH)_HEAD|AUTO_MERGE|(COMMIT|TAG)_EDITMSG|gc\.log|info\/refs|objects\/([0-9a-f]{2}\/\w+|info\/(packs|commit-graph.*)|pack\/multi-pack-index))$/
 
-/** One round of repairs; repeat until there are no edits. Throws what fetching throws. */
+/** Plans one round of repairs; repeat until there are no edits. Throws if a block cannot be fetched. */
 export async function planRepair(repository: Repository): Promise<Repair> {
   const plan = new Plan(repository)
   for (const copy of await repository.conflictCopies()) await plan.resolve(copy)
@@ -53,7 +56,10 @@ class Plan implements Repair {
     if (isResolved) this.edits.push({ path: copy.path, before: copy.tag, now: undefined })
   }
 
-  /** If one machine's `refs/stash` wins and its reflog loses, git does not list that stash, and the next `git stash pop` drops it. */
+  /**
+   * Adds a conflict ref for the newest stash of a losing reflog. If a machine's `refs/stash` wins and its reflog loses,
+   * git does not list that stash, and the next `git stash pop` drops it.
+   */
   async #keepStash(reflog: GitFile): Promise<void> {
     const repository = this.#repository
     const id = await repository.newestIn(reflog)
@@ -62,11 +68,13 @@ class Plan implements Repair {
     if (!(await repository.hasHad(path))) this.#addConflictRef('refs/stash', id, reflog)
   }
 
-  /** Writes what only the losing `packed-refs` has as loose refs. False if it has to stay an ordinary conflict. */
+  /**
+   * Writes the refs that only the losing `packed-refs` has as loose refs. False if it must stay an ordinary conflict.
+   */
   async #unpack(copy: GitFile): Promise<boolean> {
     const repository = this.#repository
     const winner = await repository.file('packed-refs')
-    if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > limits.gitFileBytesMax) return false
+    if (Math.max(copy.item.sizeBytes, winner?.item.sizeBytes ?? 0) > folderLimits.gitFileBytesMax) return false
     const [packed, lost] = [await repository.packedRefs(winner), await repository.packedRefs(copy)]
     const differing = [...lost].filter(([ref, id]) => packed.get(ref) !== id)
     if (!differing.every(([ref, id]) => isPath(ref) && isPath(conflictRefName(ref, copy.machine, id)))) return false
@@ -83,8 +91,9 @@ class Plan implements Repair {
   }
 
   /**
-   * If one machine commits and packs its refs while another commits, no file conflicts, but the loose ref hides the packed one.
-   * A commit after `git gc` looks the same, except that the ref has moved on from the packed commit.
+   * Adds conflict refs for packed refs that another machine's loose ref hides. That happens, without a file conflict,
+   * if one machine commits and packs its refs while another commits. A ref that has moved on from the packed commit, as
+   * after an ordinary commit following `git gc`, is left alone.
    */
   async rescueShadowedRefs(): Promise<void> {
     const repository = this.#repository
@@ -140,8 +149,8 @@ class Plan implements Repair {
   }
 }
 
-/** Ref names come from the content of a file, which can be anything. */
+/** True if a ref name is usable as a path. Ref names come from the content of a file, which can be anything. */
 function isPath(path: string): boolean {
   const names = path.split('/')
-  return names.length <= limits.gitRefLevelsMax && names.every(isShortName)
+  return names.length <= folderLimits.gitRefLevelsMax && names.every(isShortName)
 }

@@ -1,11 +1,11 @@
-// Repairs the git directories of a folder whenever they change. Repairs are ordinary edits, so all releases compute the same
-// names and UnixFS view from the map, and members that run an earlier release receive a working repository too.
+// Repairs the git directories of a folder whenever they change. Repairs are ordinary edits, so all versions of potluck
+// compute the same names and UnixFS view from the map, and members with an older one get a working repository too.
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { BlockStore } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
 import type { Directory } from '../map/types.ts'
-import type { SharedState } from '../state/state.ts'
 import { readContent } from '../state/lookup.ts'
+import type { SharedState } from '../state/state.ts'
 import { planRepair } from './repair.ts'
 import { changedRepositories, Repository } from './repository.ts'
 
@@ -41,7 +41,7 @@ export class GitRepairer implements Worker {
     }
     if (failures.length > 0) throw failures[0]
     this.#checked = state.top
-    return whileActive(times.folderRetryMostMs)
+    return whileActive(folderLimits.retryMostMs)
   }
 
   async #repair(prefix: string, directory: Directory, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 // Reads a git directory from a folder's map: refs, reflogs and loose commits. It never runs git or touches the disk.
 import type { CID } from 'multiformats/cid'
-import { limits } from '../../core/limits.ts'
+import { folderLimits } from '../limits.ts'
 import { machineOfCopy, originalOf } from '../map/conflict-names.ts'
 import { machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -59,7 +59,7 @@ export class Repository {
     return await Array.fromAsync(this.#walk(row?.below, `${name}/`, () => true))
   }
 
-  /** Conflict copies that still have the ordinary kind of name, which git rejects. */
+  /** The conflict copies that are still named `NAME (conflict of …)`, which git rejects as the name of a ref. */
   async conflictCopies(): Promise<GitFile[]> {
     const files = await Array.fromAsync(this.#walk(this.#top, '', ({ copies }) => copies > 0))
     return files.filter(({ path }) => / [^/]*$/.test(path) && originalOf(path) !== undefined)
@@ -115,13 +115,13 @@ export class Repository {
     }
     const ancestors = new Set([to])
     for (const id of ancestors) {
-      if (ancestors.has(from) || ancestors.size > limits.gitAncestorsMax) break
+      if (ancestors.has(from) || ancestors.size > folderLimits.gitAncestorsMax) break
       for (const parent of await this.#parentsOf(id)) ancestors.add(parent)
     }
     return ancestors.has(from)
   }
 
-  /** None for a commit that is packed, missing or damaged. */
+  /** The IDs of a commit's parents. Empty for a commit that is packed, missing or damaged. */
   async #parentsOf(id: string): Promise<string[]> {
     const compressed = await this.#read(await this.file(`objects/${id.slice(0, 2)}/${id.slice(2)}`))
     const start = await inflateStart(compressed).catch(() => '')
@@ -129,7 +129,9 @@ export class Repository {
   }
 
   async #read(file: GitFile | undefined): Promise<Buffer> {
-    return file && file.item.sizeBytes <= limits.gitFileBytesMax ? await this.#deps.read(file.item) : Buffer.alloc(0)
+    return file && file.item.sizeBytes <= folderLimits.gitFileBytesMax
+      ? await this.#deps.read(file.item)
+      : Buffer.alloc(0)
   }
 }
 

@@ -1,15 +1,14 @@
-// Merges the states that this machine has published in earlier runs. Usually its state includes them. After a rollback they have
-// writes that it has lost, and that no other machine may have merged yet.
+// Merges the states that this machine has published in earlier runs. The current state usually includes them. If the
+// machine's disk was rolled back, they contain writes that it has lost and that no other machine may have merged yet.
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import { times } from '../../core/times.ts'
 import { folderLimits } from '../limits.ts'
 import type { SharedState } from '../state/state.ts'
 
 export class EarlierStates {
   readonly #clock: Clock
-  /** Those that are not merged yet, with the monotonic time of the next attempt. */
+  /** The states that are not merged yet, each with the monotonic time of its next attempt. */
   readonly #waiting = new Map<string, { root: CID; dueMs: number; attempts: number }>()
 
   constructor(clock: Clock) {
@@ -35,7 +34,7 @@ export class EarlierStates {
         this.#waiting.delete(key)
       } catch {
         signal.throwIfAborted()
-        one.dueMs = this.#clock.monotonicMs() + times.folderAgainMs * 2 ** ++one.attempts
+        one.dueMs = this.#clock.monotonicMs() + folderLimits.retryMs * 2 ** ++one.attempts
       }
     }
   }

@@ -1,5 +1,6 @@
-// Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only repeat a state
-// which the others have is withheld until somebody lists the heads, the members change, or the folder rests.
+// Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only
+// repeat a state that other machines have is withheld until somebody lists the heads, the members change, the folder
+// stops changing, or `checkpointMs` has passed.
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
@@ -46,19 +47,19 @@ export class HeadPublisher extends WakeableWorker {
   readonly #folder: Folder
   readonly #turns = new Turns()
   #isClosed = false
-  #told = ''
+  #published = ''
   #noted = ''
   #notedAtMs = 0
   #day = 0
-  /** The last state that this machine, or another one before it, has published. */
-  #toldRoot: CID | undefined
-  #toldGrouped: Head['grouped']
-  #toldAtMs = Number.NEGATIVE_INFINITY
-  /** Since when it has had something to tell that can wait. */
+  /** The latest of this machine's states that is known to be published, by this machine or another. */
+  #publishedRoot: CID | undefined
+  #publishedGrouped: Head['grouped']
+  #publishedAtMs = Number.NEGATIVE_INFINITY
+  /** When a change that is not urgent began to wait. */
   #waitingSinceMs: number | undefined
   #withheldSinceMs: number | undefined
-  /** What the last head said apart from its states. */
-  #toldFacts = ''
+  /** The fields of the last head, apart from its states. */
+  #publishedFacts = ''
   readonly #stops: (() => void)[]
 
   constructor(deps: Deps, folder: Folder) {
@@ -77,7 +78,7 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   status(): string {
-    return this.#told === '' ? 'nothing has been told yet' : 'the others are told of every change'
+    return this.#published === '' ? 'nothing has been told yet' : 'the others are told of every change'
   }
 
   step(signal: AbortSignal, { isUrgent = false } = {}): Promise<StepResult> {
@@ -93,7 +94,7 @@ export class HeadPublisher extends WakeableWorker {
     await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
   }
 
-  /** A head published after this could undo the closing of the folder. */
+  /** Waits for a running publication and prevents further ones, which could make a closed folder appear open again. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const stop of this.#stops) stop()
     await this.#publishWithheld()
@@ -101,7 +102,10 @@ export class HeadPublisher extends WakeableWorker {
     await this.#turns.run(async () => {})
   }
 
-  /** The head of a private folder names its grouped state, which the checkpoint changes. */
+  /**
+   * Brings the published head up to date before heads are listed. It may publish twice: a private folder's head names
+   * the last state that was added to the groups, which the checkpoint changes.
+   */
   async #prepareListing(): Promise<void> {
     const { pushes } = this.#folder.replication
     await Promise.all([this.#publishWithheld(), pushes.checkpoint()])
@@ -109,14 +113,15 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   get #hasGroupedNews(): boolean {
-    return this.#told !== '' && this.#folder.replication.head().grouped?.equals(this.#toldGrouped) === false
+    return this.#published !== '' && this.#folder.replication.head().grouped?.equals(this.#publishedGrouped) === false
   }
 
   /** Never throws. If it fails, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
-    // The last run may have ended while it withheld one. A view never takes a step, and has no head.
-    const isFirst = this.#noted !== '' && this.#told === '' && state.cid !== undefined && isKnown === true
+    // The previous process may have exited while withholding a head. `#noted` is empty for a view (a folder opened
+    // only for reading), which never runs this worker and has no head.
+    const isFirst = this.#noted !== '' && this.#published === '' && state.cid !== undefined && isKnown === true
     const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
@@ -135,7 +140,7 @@ export class HeadPublisher extends WakeableWorker {
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
     const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
-    if (this.#told === '' || this.#folder.needsDailyHead)
+    if (this.#published === '' || this.#folder.needsDailyHead)
       this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])
     const now = `${root} ${replica.grouped} ${facts}`
@@ -147,36 +152,36 @@ export class HeadPublisher extends WakeableWorker {
     this.#noted = now
     // Each step of the disk's workers wakes this one, but writes and scans go on between steps.
     const isQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
-    const pollMs = isQuiet ? times.folderRootMs : times.folderEchoMs
-    // What is in it is nobody's business in a cluster that does not know it.
-    if (root && now !== this.#told && this.#folder.isKnown) {
-      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#toldFacts)
+    const pollMs = isQuiet ? folderLimits.rootMs : folderLimits.echoMs
+    // Reveal nothing to a cluster that does not know the folder.
+    if (root && now !== this.#published && this.#folder.isKnown) {
+      const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
-      await records.tell(options.id, { peer: membership.self, ...head }, { signal })
-      this.#told = now
-      this.#toldFacts = facts
-      this.#toldGrouped = replica.grouped
-      this.#toldAtMs = clock.monotonicMs()
-      this.#toldRoot = replica.grouped ?? root
+      await records.publishHead(options.id, { peer: membership.self, ...head }, { signal })
+      this.#published = now
+      this.#publishedFacts = facts
+      this.#publishedGrouped = replica.grouped
+      this.#publishedAtMs = clock.monotonicMs()
+      this.#publishedRoot = replica.grouped ?? root
     }
     this.#waitingSinceMs = this.#withheldSinceMs = undefined
-    const isUntold = now !== this.#told && root !== undefined
-    return whileActive(isUntold ? times.folderEchoMs : pollMs, { unless: isUntold })
+    const isUnpublished = now !== this.#published && root !== undefined
+    return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
   }
 
-  /** A state that nobody has told of does not wait, unless it is one of a series of commits. */
+  /** How long to delay the head. A state that no machine has published is delayed only within a series of commits. */
   #waitMs(root: CID, hasSameFacts: boolean): number {
     const { others, options, replication } = this.#folder
     const mayWithhold =
       others.every(({ acceptsPushes }) => acceptsPushes !== undefined) &&
       this.#deps.records.listsOwnHead(options.id, this.#deps.membership.self)
-    if (others.some((head) => head.root.equals(root))) this.#toldRoot = root
-    const isKnown = root.equals(this.#toldRoot) || (mayWithhold && replication.pushes.delaysHead)
+    if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
+    const isKnown = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
     const nowMs = this.#deps.clock.monotonicMs()
-    if (!isKnown) return this.#folder.state.isCommitted ? this.#toldAtMs + folderLimits.committedHeadMs - nowMs : 0
+    if (!isKnown) return this.#folder.state.isCommitted ? this.#publishedAtMs + folderLimits.committedHeadMs - nowMs : 0
     if (mayWithhold && hasSameFacts) {
       this.#waitingSinceMs = undefined
       this.#withheldSinceMs ??= nowMs
@@ -185,6 +190,6 @@ export class HeadPublisher extends WakeableWorker {
       )
     }
     this.#waitingSinceMs ??= nowMs
-    return this.#waitingSinceMs + times.folderEchoMs - nowMs
+    return this.#waitingSinceMs + folderLimits.echoMs - nowMs
   }
 }

@@ -6,19 +6,19 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import type { FolderSet } from '../../content/pins/folder-set.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import type { FolderSet } from '../../content/pins/folder-set.ts'
-import type { Arrival } from '../open/arrival.ts'
-import { EarlierStates } from './earlier-states.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
+import type { Arrival } from '../open/arrival.ts'
 import type { OpenFolderOptions } from '../registry/open-options.ts'
 import type { FolderRecords, Head } from '../registry/records.ts'
-import type { Retention } from '../versions/retention.ts'
 import type { SharedState } from '../state/state.ts'
 import type { Writers } from '../state/writers.ts'
+import type { Retention } from '../versions/retention.ts'
+import { EarlierStates } from './earlier-states.ts'
 
 interface Deps {
   records: FolderRecords
@@ -40,7 +40,7 @@ interface Folder {
   readonly isPrivate: boolean
 }
 
-/** The heads whose states count, with those states as their roots. Of a private folder only grouped states of writers do. */
+/** The heads to merge, with `root` set to the state to merge: in a private folder, the last one added to the groups. */
 export function mergeable(heads: Iterable<Head>): Head[] {
   return [...heads].flatMap((head) => (head.grouped === null ? [] : [{ ...head, root: head.grouped ?? head.root }]))
 }
@@ -49,23 +49,23 @@ const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) 
 
 /** What a merge of all heads has missed. */
 export interface MergeGaps {
-  /** Members that count as present, and did not list their records. */
+  /** Members that are not considered dead, but did not answer the listing of heads. */
   unreached: PeerId[]
   /** Members whose state could not be fetched. */
   unmerged: PeerId[]
-  /** Machines that are here and have not read all of their directory yet. */
+  /** Online machines that are still scanning their directory. */
   scanning: PeerId[]
 }
 
 export class HeadSubscriber extends WakeableWorker {
   readonly name: string
-  /** When the heads were last read, this machine's was lost, outdated or dated ahead. */
+  /** True if the last listing showed this machine's head as missing, outdated or dated in the future. */
   isOwnHeadWrong = false
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
   readonly #ids: ReadonlySet<string>
-  /** By machine, the state that was taken in last. */
+  /** By machine, the last state that was merged. */
   readonly #joined = new Map<PeerId, string>()
   /** By machine, the last state that `catchUp` could not get. Only the worker tries it again while the machine is away. */
   readonly #unavailable = new Map<PeerId, string>()
@@ -76,10 +76,10 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #earlier: EarlierStates
   #keptAtMs = Number.NEGATIVE_INFINITY
   #isAskDue = false
-  /** Only the worker's own listing confirms this machine's writers. */
+  /** True once `Writers.confirm` was called, which requires a listing by the worker itself. */
   #isConfirmed = false
   #askedAtMs = Number.NEGATIVE_INFINITY
-  /** The events among the members before the last listing that reached all who were here. Only later ones can have lost a head. */
+  /** The membership event count before the last listing that reached all online members. Only later events can have lost a head. */
   #listedEvents: number | undefined
   #failure: string | undefined
 
@@ -97,20 +97,20 @@ export class HeadSubscriber extends WakeableWorker {
     return this.#failure ?? `knows what ${this.#joined.size} other machines have told`
   }
 
-  /** Who has closed the folder says nothing of it: what comes from now on is not there. */
-  heard(peer: PeerId, head: Head | undefined, wake = this.wake): void {
+  /** Records a machine's head. Undefined: it has closed the folder and receives no further changes. */
+  recordHead(peer: PeerId, head: Head | undefined, wake = this.wake): void {
     if (peer === this.#deps.membership.self) return
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
     if (!this.#folder.options.isPaused) wake()
   }
 
-  askSoon(): void {
+  refreshSoon(): void {
     this.#isAskDue = true
     this.wake()
   }
 
-  async ask(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<void> {
+  async refresh(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<void> {
     const { records, membership, clock } = this.#deps
     const events = this.#folder.activity?.parentEvents
     let own: Head | undefined
@@ -119,13 +119,14 @@ export class HeadSubscriber extends WakeableWorker {
       for (const head of await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })) {
         silent.delete(head.peer)
         if (head.peer === membership.self) own ??= head
-        this.heard(head.peer, head, wake)
+        this.recordHead(head.peer, head, wake)
       }
     this.isOwnHeadWrong =
       !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
-    // Who cannot be asked now may have it open all the same.
+    // A machine whose head was not listed may be unreachable and still have the folder open.
     for (const peer of silent)
-      for (const id of this.#ids) if (await records.hasClosed(id, peer, { signal })) this.heard(peer, undefined, wake)
+      for (const id of this.#ids)
+        if (await records.hasClosed(id, peer, { signal })) this.recordHead(peer, undefined, wake)
     await this.#folder.retention.refresh(this.#ids, { signal })
     if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
   }
@@ -136,13 +137,16 @@ export class HeadSubscriber extends WakeableWorker {
     if (state && peer === this.#deps.membership.self && access === 'write') this.#earlier.note(state)
   }
 
-  /** Merges the newest states that can be reached. Throws FOLDER_PAUSED if there is a state and none can be. */
+  /**
+   * Merges the newest states that can be fetched. Throws FOLDER_PAUSED if other machines have states, but this one has
+   * none and cannot fetch any.
+   */
   async catchUp(signal: AbortSignal): Promise<MergeGaps> {
     const { clock, log, records, membership } = this.#deps
     const { state, options } = this.#folder
-    // A machine that is cut off goes on with what it has.
+    // If the heads cannot be listed, continue with the local state.
     const silent = new Set<PeerId>()
-    await this.ask(signal, this.wake, silent).catch((error: unknown) => {
+    await this.refresh(signal, this.wake, silent).catch((error: unknown) => {
       if (signal.aborted || !state.cid) throw error
       silent.add(membership.self)
     })
@@ -187,13 +191,13 @@ export class HeadSubscriber extends WakeableWorker {
     return gaps
   }
 
-  /** The same, but it also waits a while for writers of a private folder that have yet to group their state. */
+  /** Like `catchUp`, but also waits briefly for writers of a private folder to put their state into groups. */
   async catchUpFully(signal: AbortSignal): Promise<MergeGaps> {
     const { clock } = this.#deps
     const gaps = await this.catchUp(signal)
     const isAwaited = ({ peer, root, grouped, acceptsPushes, isScanning }: Head): boolean => {
       const isWorking = acceptsPushes === true && !isScanning && !this.#isAway(peer)
-      return isWorking && !this.#folder.state.told.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
+      return isWorking && !this.#folder.state.remote.has(root) && grouped!.equals(this.#heads.get(peer)?.grouped)
     }
     const awaited = this.#folder.others.filter(isUngrouped).filter(isAwaited)
     const untilMs = clock.monotonicMs() + folderLimits.copiesStalledMs
@@ -221,7 +225,7 @@ export class HeadSubscriber extends WakeableWorker {
     return this.#deps.membership.member(peer)?.liveness !== 'alive'
   }
 
-  /** With the state of each that is to be merged. */
+  /** The mergeable heads, those of online machines first. */
   #headsInOrder(): Head[] {
     return mergeable(this.#heads.values()).sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
   }
@@ -229,8 +233,8 @@ export class HeadSubscriber extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { arrival, state, options } = this.#folder
     if (options.isPaused) {
-      await this.ask(signal)
-      return whileActive(times.folderHeadsEveryMs)
+      await this.refresh(signal)
+      return whileActive(folderLimits.headsEveryMs)
     }
     const result = await this.#joinAll(signal)
     if (arrival.isComplete) return result
@@ -240,12 +244,12 @@ export class HeadSubscriber extends WakeableWorker {
     // Reading heads wakes this worker, so reading them again at once would never end.
     this.#isAskDue ||= this.#heads.size === 0
     this.#keptAtMs = Number.NEGATIVE_INFINITY
-    return { next: 'later', delayMs: isExpected ? times.folderAgainMs : times.folderFirstStateMs }
+    return { next: 'later', delayMs: isExpected ? folderLimits.retryMs : folderLimits.firstStateMs }
   }
 
   async #joinAll(signal: AbortSignal): Promise<StepResult> {
     const { clock, log } = this.#deps
-    // News may have been missed: while somebody seems to lack something it is asked more often.
+    // A notification may have been missed, so poll more often while a machine seems to be behind.
     const isCalm = () =>
       !this.#failure &&
       (this.#folder.arrival.isComplete || this.#formerDueMs.size === 0) &&
@@ -260,18 +264,18 @@ export class HeadSubscriber extends WakeableWorker {
     const mayHaveMissed = events === undefined || events !== this.#listedEvents
     if (
       this.#isAskDue ||
-      (isCalm() ? mayHaveMissed && sinceMs >= times.folderHeadsEveryMs : sinceMs >= times.folderAgainMs)
+      (isCalm() ? mayHaveMissed && sinceMs >= folderLimits.headsEveryMs : sinceMs >= folderLimits.retryMs)
     ) {
       this.#isAskDue = false
       // A step that woke its own worker and then failed would be repeated without a pause.
-      let isHeard = false
-      const hear = (): void => {
-        isHeard = true
+      let hasReceivedHead = false
+      const onHead = (): void => {
+        hasReceivedHead = true
       }
       unreached = new Set()
-      await this.ask(signal, hear, unreached)
+      await this.refresh(signal, onHead, unreached)
       if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
-      if (isHeard) this.wake()
+      if (hasReceivedHead) this.wake()
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined
@@ -296,13 +300,16 @@ export class HeadSubscriber extends WakeableWorker {
       this.#folder.writers.confirm()
       this.#isConfirmed = true
     }
-    if (this.#failure) return { next: 'later', delayMs: times.folderAgainMs, idleMs: times.idlePollMs }
-    const askInMs = this.#askedAtMs + times.folderHeadsEveryMs - clock.monotonicMs()
-    const calmMs = askInMs > 0 ? askInMs : times.folderHeadsEveryMs
-    return whileActive(isCalm() ? calmMs : times.folderAgainMs, { unless: !this.#earlier.areMerged })
+    if (this.#failure) return { next: 'later', delayMs: folderLimits.retryMs, idleMs: times.idlePollMs }
+    const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - clock.monotonicMs()
+    const calmMs = askInMs > 0 ? askInMs : folderLimits.headsEveryMs
+    return whileActive(isCalm() ? calmMs : folderLimits.retryMs, { unless: !this.#earlier.areMerged })
   }
 
-  /** A machine that is alone may have been rolled back to a time before it had a cluster. */
+  /**
+   * True if all members are online and their states are merged. False without other members, because this machine may
+   * have been rolled back to before it joined a cluster.
+   */
   #hasMergedAll(): boolean {
     const { membership } = this.#deps
     const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
@@ -312,7 +319,7 @@ export class HeadSubscriber extends WakeableWorker {
     return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
   }
 
-  /** What the holders have of an absent writer whose newest state cannot be had. */
+  /** The holders' states, if an absent writer's newest state is unavailable. */
   async #heldStates(signal: AbortSignal): Promise<CID[]> {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
@@ -323,11 +330,11 @@ export class HeadSubscriber extends WakeableWorker {
     return (await replication.set.heldStates({ signal }).catch(() => void signal.throwIfAborted())) ?? []
   }
 
-  /** A machine may be lost with its last change, or all have closed the folder: what members keep of it is there all the same. */
+  /** Merges the states that members keep. They survive when a writer is lost or all machines have closed the folder. */
   async #joinKept(signal: AbortSignal): Promise<void> {
     const { records, clock, log } = this.#deps
-    // Each that nobody has takes as long as a search, and news wait meanwhile.
-    if (clock.monotonicMs() - this.#keptAtMs < times.folderHeadsEveryMs) return
+    // Each unavailable state costs a full search, which delays new heads.
+    if (clock.monotonicMs() - this.#keptAtMs < folderLimits.headsEveryMs) return
     for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
       await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()

@@ -1,13 +1,13 @@
-// Reads a folder from the states that this machine keeps because of locks. It uses no record, head or name of the cluster, so it
-// also works when those are gone or forged, and on a machine that has been forgotten.
+// Reads a folder from the states that this machine keeps because of locks. It uses no record, head or name of the
+// cluster, so it also works when those are gone or forged, and on a machine that was removed from the cluster.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { lazy } from '../../base/lazy.ts'
+import type { LockedState } from '../../content/pins/locks/locks.ts'
+import type { Pool } from '../../content/pins/pool.ts'
 import { Block, codecs, impliedBytes, isSealed, keyOfBlock } from '../../core/block.ts'
 import type { BlockReader, BlockStore, Fetcher } from '../../core/ports.ts'
 import { plainCid } from '../../core/sealed.ts'
-import type { LockedState } from '../../content/pins/locks/locks.ts'
-import type { Pool } from '../../content/pins/pool.ts'
 import type { KeyRing } from '../../network/rights/keys.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { FoldersError } from '../errors.ts'
@@ -23,7 +23,7 @@ import { lockOf } from './state-locks.ts'
 
 export interface LockedFolderDeps {
   pool: Pool
-  /** Of a private folder: its sealed blocks. */
+  /** The local blocks. Those of a private folder are sealed. */
   readable: Pick<BlockStore, 'get'>
   fetcher: Fetcher
   keys: Pick<KeyRing, 'keyFor'>
@@ -31,7 +31,7 @@ export interface LockedFolderDeps {
 
 export interface Seen {
   state: State
-  /** When it arrived, by this machine's clock. */
+  /** When the state arrived, by this machine's clock. */
   seenMs: number
 }
 
@@ -44,7 +44,9 @@ export class LockedFolder implements BlockReader {
   readonly states: readonly LockedState[]
   readonly #deps: LockedFolderDeps
   readonly #options: Abortable
-  /** Made by merging and restoring. They stay in memory, since those of a private folder must not reach the store. */
+  /**
+   * Blocks created by merging and restoring. They stay in memory, since a private folder's must not reach the store.
+   */
   readonly #made = new Map<string, Block>()
   readonly #names = lazy(() => this.#readNames())
 
@@ -69,7 +71,7 @@ export class LockedFolder implements BlockReader {
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
 
-  /** Undefined if it is no state, or this machine lacks it or its key. */
+  /** Undefined if the block is not a state, or if this machine lacks the block or its key. */
   async read({ subject, seenMs }: LockedState): Promise<Seen | undefined> {
     const block = await this.#open(subject, codecs.dagCbor)
     try {
@@ -79,7 +81,7 @@ export class LockedFolder implements BlockReader {
     }
   }
 
-  /** The locked snapshots of all its states. */
+  /** The locked snapshots in any of `states`. */
   async snapshots(): Promise<Listed[]> {
     const found = new Map<string, Snapshot>()
     for (const one of this.states)
@@ -88,7 +90,10 @@ export class LockedFolder implements BlockReader {
     return listed([...found.values()])
   }
 
-  /** What had arrived by a time, or else the first that arrived. Later states may be forged, whatever dates they claim. */
+  /**
+   * Joins the states that had arrived by a time, or returns the first state if none had. Later arrivals may be forged,
+   * whatever dates they claim.
+   */
   async at(atMs: number): Promise<Seen | undefined> {
     const lagMs = folderLimits.lockedStateLagMs
     const cutMs = Math.max(atMs, (await this.#firstReadable(this.states))?.seenMs ?? 0)
@@ -97,7 +102,7 @@ export class LockedFolder implements BlockReader {
       const newest = await this.#firstReadable(some.filter(({ seenMs }) => seenMs <= cutMs).reverse())
       if (newest) found.push(newest)
     }
-    // The last writes before the time may still have been on their way.
+    // The last writes before `cutMs` may have arrived shortly after it.
     const changedMs = ({ state }: Seen): number => state.top?.latestMs ?? 0
     for (const one of this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= cutMs + lagMs)) {
       const next = await this.read(one)
@@ -113,7 +118,7 @@ export class LockedFolder implements BlockReader {
     return joined
   }
 
-  /** A state that arrived after the time is taken back to it by its versions. */
+  /** The content at `how.atMs`. A state that arrived later is rolled back to that time using its versions. */
   async contentAt(
     { state, seenMs }: Seen,
     names: readonly string[],
@@ -151,7 +156,7 @@ export class LockedFolder implements BlockReader {
     return await session.get(name, options).catch(() => void options.signal?.throwIfAborted())
   }
 
-  /** By plaintext block, the sealed ones that the kept manifests list for it. */
+  /** Maps each plaintext block to the sealed blocks that the kept manifests list for it. */
   async #readNames(): Promise<Map<string, CID[]>> {
     const names = new Map<string, CID[]>()
     for await (const entries of this.#deps.pool.locks.entries(this.id))

@@ -1,10 +1,12 @@
 // The locks in a folder's state: those of its snapshots and of its bucket's versions.
-// This is what a machine refuses by; src/pins/locks keeps the data if another machine does not refuse.
-import { timeOf } from '../../core/units.ts'
+// A machine checks these to refuse a deletion; src/content/pins/locks keeps the data if another machine does not
+// refuse.
+
 import type { StateLock } from '../../content/pins/folder-set.ts'
 import { lockTimes } from '../../content/pins/locks/limits.ts'
 import type { Term } from '../../content/pins/locks/notices.ts'
 import type { Now } from '../../content/pins/locks/rules.ts'
+import { timeOf } from '../../core/units.ts'
 import { locksSince } from '../bucket/locks.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { idOf, snapshotsOf } from '../map/snapshots.ts'
@@ -19,7 +21,7 @@ export function mayHaveLocks(state: State): boolean {
   return state.bucket !== undefined || snapshotsOf(state).some(lockOf)
 }
 
-/** The locks that only `now` has, also those that have run out. */
+/** The locks that are in `now` but not in `before`, including expired ones. */
 export async function* stateLocksSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<StateLock> {
   const known = new Set(before?.snapshots?.map(idOf))
   yield* snapshotsOf(now).flatMap((one) => (known.has(idOf(one)) ? [] : (lockOf(one) ?? [])))
@@ -31,7 +33,10 @@ export async function* stateLocksSince(nodes: Nodes, before: State | undefined, 
   }
 }
 
-/** By this machine's `lock.max`. A hold has no date. With 0 nothing is in force, whatever dates a lock claims. */
+/**
+ * True if a lock still applies, with its period capped at this machine's `lock.max`. A legal hold has no end date. If
+ * `lock.max` is 0, no lock applies.
+ */
 export function isInForce({ mode, forMs, untilMs }: Term, { wallMs, maxMs }: Pick<Now, 'wallMs' | 'maxMs'>): boolean {
   return maxMs > 0 && (mode === 'hold' || wallMs < untilMs - Math.max(0, forMs - maxMs))
 }

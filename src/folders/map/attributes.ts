@@ -1,16 +1,19 @@
-// Permissions and times of what is in a folder. They are in its map and not in its picture, so that files have the CIDs of `add`: whoever
-// writes the picture out asks here.
+// The permissions and modification times of a folder's files. They are stored in the map and not in the UnixFS tree, so
+// that files have the same CIDs as with `add`. Code that writes the UnixFS tree to a disk looks them up here.
 import type { Attributes } from '../../content/files/system/disk.ts'
 import type { Item } from '../types.ts'
 import type { Nodes } from './nodes.ts'
 import type { Directory } from './types.ts'
 
-/** The mode of an uploaded file. Uploads have none, so that of a replaced file stays. */
+/** The mode of an uploaded file. Uploads carry no mode, so a replaced file keeps its own. */
 export function modeAfter(replaced: Item | undefined): number {
   return replaced?.type === 'file' ? replaced.mode : 0o644
 }
 
-/** Of what is at and below a path. No machine can make a program here that has the rights of whoever runs this peer. */
+/**
+ * Returns a lookup of the attributes at and below a path. The setuid and setgid bits are dropped, so that another
+ * machine cannot create a program that runs with the rights of this peer's user.
+ */
 export function attributesBelow(
   nodes: Nodes,
   top: Directory,

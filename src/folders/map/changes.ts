@@ -1,4 +1,4 @@
-// What happened at one path, as its row tells it. Pure.
+// Derives the additions, changes and deletions at one path from its row in the map. Pure.
 import type { CID } from 'multiformats/cid'
 import { machineOfCopy } from './conflict-names.ts'
 import { compareTexts, isSuspect, keyOfDot, machineOf } from './entries.ts'
@@ -9,16 +9,16 @@ export interface Change {
   path: string
   what: 'added' | 'changed' | 'deleted'
   atMs: number
-  /** The machine that did it. */
+  /** The machine that made the change. */
   machine: string
-  /** What was put there; undefined for a deletion. */
+  /** The new content; undefined for a deletion. */
   cid: CID | undefined
   sizeBytes: number
   renamedFrom?: string
   suspect?: true
 }
 
-/** `origins`: by the key of an entry's dot, the path from which it was renamed. */
+/** The changes in a row, unsorted. `origins` maps the key of an entry's dot to the path it was renamed from. */
 export function changesOf(path: string, row: Row, origins?: ReadonlyMap<string, string>): Change[] {
   const { live, past } = row
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')

@@ -23,7 +23,10 @@ export function conflictRefName(ref: string, machine: string, hash: string): str
   return `${ref}.conflict-${machine.replace(/[^\p{L}\d]+/gu, '-') || 'machine'}-${hash.slice(0, 8)}`
 }
 
-/** These names are part of a state's CID, so every release must build the same. `more` tells copies of one machine and time apart. */
+/**
+ * The name of a conflict copy. It affects the state's CID, so every version of potluck must build the same name.
+ * `more` distinguishes copies with the same machine and time.
+ */
 export function conflictName(name: string, machine: string, atMs: number, more?: string): string {
   return nameBeside(name, `conflict of ${machine}, ${timeInName(atMs)}${more === undefined ? '' : `, ${more}`}`)
 }
@@ -48,14 +51,17 @@ export function rowsBehind(name: string): string[] {
   return rows
 }
 
-/** Shortening stops as soon as a name fits, and a character has at most four bytes. */
+/**
+ * True if this may be a truncated conflict name. Truncation stops as soon as a name fits, and a character has at most
+ * four bytes.
+ */
 export function mayBeShortened(name: string): boolean {
   return mayBeCopyName(name) && Buffer.byteLength(name) > limits.nameBytesMax - 4
 }
 
-/** Before the extension, and cut so that the whole is not too long for a name. */
+/** Inserts ` (tail)` before the extension, and truncates the stem so that the result is not too long for a name. */
 export function nameBeside(name: string, tail: string): string {
-  // What follows the last dot of `Dr. Who and …` may leave no room for anything else.
+  // In a name like `Dr. Who and …`, the apparent extension may be so long that it leaves no room for the tail.
   const fits = Buffer.byteLength(` (${tail})${extname(name)}`) <= limits.nameBytesMax
   const extension = fits ? extname(name) : ''
   const end = `(${tail})${extension}`

@@ -1,16 +1,16 @@
-// The content that a folder's map leads to: of all files and links that are there, and of all versions. Only what one state has and an
-// earlier one had not is read.
+// Lists the content that a folder's map refers to: current files and symbolic links, and all their versions. When two
+// states are compared, only the nodes that differ are read.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Breaks } from '../../base/breaks.ts'
-import { staysOf } from '../bucket/past.ts'
+import { versionPeriodsOf } from '../bucket/past.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { snapshotsOf } from './snapshots.ts'
 import { noBytes, trees } from './trees.ts'
 import type { Directory, Entry, Row, State } from './types.ts'
 
-/** Each may come several times. Throws what the reader of the nodes throws. */
+/** The content CIDs that `now` adds to `before`, possibly with duplicates. Throws if a node cannot be read. */
 export async function* contentsSince(nodes: Nodes, before: State | undefined, now: State): AsyncGenerator<CID> {
   for (const tree of trees) yield* contentsBelow(nodes, before?.[tree], now[tree])
 }
@@ -49,7 +49,7 @@ export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, option
   for await (const {
     path,
     entry: { item, atMs },
-  } of staysOf(nodes, state)) {
+  } of versionPeriodsOf(nodes, state)) {
     await breaks.due(options)
     const row = (await rowsAt(nodes, state.top, [path])).get(path)
     if (item.type === 'file' && !(row && contentsOf(row).some((cid) => cid.equals(item.cid))))

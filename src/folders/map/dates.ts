@@ -1,12 +1,12 @@
-// Modification times before 1970. The format's time is unsigned, so such a file is stored with time 0, and with its real time at the
-// start of its extension, which release 0.2.0 keeps without reading it. Pure.
+// Encodes modification times before 1970. The format's time is unsigned, so such a file is stored with time 0, and with
+// its real time at the start of the item's `extension` bytes, which potluck 0.2.0 keeps without reading them. Pure.
 import { mapLimits } from './limits.ts'
 import type { StoredItem } from './types.ts'
 
 /** The years 1 to 9999, which every protocol can express. */
 export const fileTimes = { earliestMs: -62_135_596_800_000, latestMs: 253_402_300_799_000 } as const
 
-/** No other extension begins with it: 0xff cannot start a CBOR value. */
+/** The first byte of an extension with a date. No other extension begins with it: 0xff cannot start a CBOR value. */
 const marker = 0xff
 const prefixBytes = 9
 
@@ -31,7 +31,7 @@ export function packDate(item: StoredItem): StoredItem {
   return { ...item, mtimeMs: 0, extension }
 }
 
-/** Anything that `packDate` cannot have made stays as it is, so that it is encoded with the same bytes again. */
+/** Reverses `packDate`. An item that `packDate` cannot have made is left alone, so that it re-encodes identically. */
 export function unpackDate(item: StoredItem): StoredItem {
   const bytes = item.extension
   if (item.type !== 'file' || item.mtimeMs !== 0 || bytes?.[0] !== marker || bytes.byteLength < prefixBytes) return item

@@ -1,6 +1,6 @@
-// What a disk has to do to get from one state of a folder to another: first what goes, the deepest first, then what comes, folders
-// before what is in them. Where both states are the same nothing is read.
-import { limits } from '../../core/limits.ts'
+// Lists the changes that take a disk from one state of a folder to another: first removals, deepest first, then
+// additions, each directory before its contents. Subtrees that are equal in both states are not read.
+import { folderLimits } from '../limits.ts'
 import type { Wanted } from '../types.ts'
 import type { Nodes } from './nodes.ts'
 import type { ShownChange } from './related.ts'
@@ -8,26 +8,26 @@ import type { Shown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory } from './types.ts'
 
-/** Throws what the reader of the nodes throws. */
+/** Throws if a node cannot be read. */
 export async function* wantedBetween(
   nodes: Nodes,
   before: Directory | undefined,
   now: Directory | undefined,
   enters?: Pair['enters'],
 ): AsyncGenerator<Wanted> {
-  if (before) yield* going(nodes, { before, now, enters }, '')
-  if (now) yield* coming(nodes, { before, now, enters })
+  if (before) yield* removals(nodes, { before, now, enters }, '')
+  if (now) yield* additions(nodes, { before, now, enters })
 }
 
-/** The same for a disk that was edited since it had all of `before`: at these paths there may be anything. */
+/** Like `wantedBetween`, for a disk that was edited since it matched `before`. The `edited` paths may hold anything. */
 export async function* wantedAfterEdits(
   nodes: Nodes,
   { before, now, enters, edited }: Pair & { edited: Iterable<string> },
 ): AsyncGenerator<Wanted> {
   const stays: Wanted[] = []
   const paths = [...edited].sort().reverse()
-  for (let at = 0; at < paths.length; at += limits.folderSmallEditsAtOnce) {
-    const some = paths.slice(at, at + limits.folderSmallEditsAtOnce)
+  for (let at = 0; at < paths.length; at += folderLimits.smallEditsAtOnce) {
+    const some = paths.slice(at, at + folderLimits.smallEditsAtOnce)
     const shown = await nodes.shownAtAll(now, some)
     for (const path of some) {
       const found = shown.get(path)
@@ -47,20 +47,21 @@ interface Pair {
   enters?: ((directory: string) => boolean) | undefined
 }
 
-async function* going(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
+async function* removals(nodes: Nodes, pair: Pair, above: string): AsyncGenerator<Wanted> {
   for await (const some of pairs(nodes, pair))
     for (const [name, before, now] of some) {
       if (!before) continue
       const path = above + name
-      // A file that takes the place of a folder, or the other way, comes in its place.
+      // A file that replaces a directory, or the reverse, is yielded as an addition; only the old contents are removed
+      // here.
       if (before.below && pair.enters?.(path) !== false)
-        yield* going(nodes, { ...pair, before: before.below, now: now?.below }, `${path}/`)
+        yield* removals(nodes, { ...pair, before: before.below, now: now?.below }, `${path}/`)
       if (!now) yield { path, item: undefined, tag: undefined }
     }
 }
 
-/** With a stack: through nested generators, each result would pass every level above it. */
-async function* coming(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
+/** Yields new and changed items. It uses a stack, since nested generators pass each result through every level. */
+async function* additions(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<Wanted> {
   const levelOf = (pair: Pair, above: string) => ({ above, rest: pairs(nodes, pair), some: [] as ShownChange[] })
   const stack = [levelOf(top, '')]
   for (let level = stack.at(-1); level; level = stack.at(-1)) {
@@ -81,7 +82,10 @@ async function* coming(nodes: Nodes, { enters, ...top }: Pair): AsyncGenerator<W
   }
 }
 
-/** What is shown under names at which the two may differ, some at a time: all of a large directory take very much memory. */
+/**
+ * The names at which two directories may differ, with both sides' items. Batched, to bound memory for large
+ * directories.
+ */
 function pairs(nodes: Nodes, { before, now }: Pair): AsyncGenerator<ShownChange[]> {
   return nodes.related.changes(before, now, nodes.differences(before?.names, now?.names))
 }

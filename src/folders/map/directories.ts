@@ -1,5 +1,6 @@
-// Updates a directory of the map: the tree of its rows, the UnixFS directory beside it, and the totals of everything below. Reads and
-// writes are proportional to the rows that change, and the result depends only on the rows and the form.
+// Updates a directory of the map: the tree of its rows (one for each name), the equivalent UnixFS directory, and the
+// totals of everything below. Reads and writes are normally proportional to the rows that change, and the result
+// depends only on the rows and the form (format revision).
 import type { CID } from 'multiformats/cid'
 import { changeDirectoryLinks, putDirectory } from '../../content/files/unixfs/change-directory.ts'
 import { type PackedLink, packed } from '../../content/files/unixfs/dag-pb.ts'
@@ -14,14 +15,14 @@ import { noBytes } from './trees.ts'
 import type { Difference, Directory, Form, NamedRow, Row } from './types.ts'
 
 export interface DirectoriesDeps {
-  /** For a join: both states still have the versions that ended after this. Default: that is not known. */
+  /** For a join: both states still have the versions that ended after this time. By default no such time is assumed. */
   keptSinceMs?: number
   nodes: Nodes
 }
 
 export interface UpdateDeps extends DirectoriesDeps {
   form: Form
-  /** Nobody reads that tree as UnixFS, so its directories get `noBytes` as their picture. */
+  /** The bucket tree is never read as UnixFS, so its directories get `noBytes` as their `picture`. */
   isBucketTree?: boolean
 }
 
@@ -64,7 +65,7 @@ export class DirectoryUpdate {
     this.#isChanged = true
   }
 
-  /** Call this between groups of rows. Batches are cheapest if rows come in the order of the tree. */
+  /** Call this regularly between calls of `set`. Batches are cheapest if rows come in the order of the tree. */
   async writeIfFull(): Promise<void> {
     if (this.#batch.length >= mapLimits.batchRows) await this.#write()
   }
@@ -105,14 +106,14 @@ export class DirectoryUpdate {
     return this.#names && { names: this.#names, odd: this.#totals.odd }
   }
 
-  /** Undefined if the UnixFS directory has to be built from the rows. */
+  /** Applies the changed links to the UnixFS directory. Undefined if it has to be rebuilt from all rows. */
   async #patch(names: CID): Promise<Part | undefined> {
     const { nodes, form, isBucketTree } = this.#deps
     if (isBucketTree) return { cid: noBytes, tsize: 0, sizeBytes: 0 }
     const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
     if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
-    // One of its blocks may be lost or corrupt. Any other error will recur in the rebuild.
+    // A block of the old UnixFS directory may be lost or corrupt. Any other error will recur in the rebuild.
     return await changeDirectoryLinks(deps, this.#original.picture, this.#links).catch(() => undefined)
   }
 }

@@ -1,11 +1,11 @@
-// What somebody did on a disk, written into the map. An edit replaces only what was on that disk: what others wrote meanwhile stays
-// beside it. Whoever edits, deletes or renames a file gives the other contents of that name rows of their own, under the names by
-// which they are shown. Otherwise one of them would take the file's name.
+// Applies edits from a disk to the map. An edit replaces only the version that was on that disk; concurrent writes by
+// other machines stay beside it. When a file is edited, deleted or renamed, its conflict copies get rows of their own,
+// under the names by which they are shown. Otherwise one of them would take over the file's name.
 
 import { posix } from 'node:path'
 import { sameBytes } from '../../base/bytes.ts'
-import { limits } from '../../core/limits.ts'
 import { invalid } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
 import type { Edit } from '../types.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { addEntry, emptyRow, endEntries, isSameContent, isSameDot, isSuspect, keyOfDot } from './entries.ts'
@@ -19,15 +19,18 @@ import type { Directory, Dot, Entry, Row, State, StoredItem } from './types.ts'
 export interface Author {
   writer: string
   nowMs: number
-  /** Knows the disk's edits under earlier writers too. Default: all of `writer`. */
+  /** Recognizes this disk's own writes, also under earlier writer IDs. Default: all writes by `writer`. */
   disk?: { isFromDisk(dot: Dot): boolean } | undefined
-  /** The edits only take entries to where they belong, so what stays at a name is its file. */
+  /**
+   * The edits only move stranded entries, so an entry that remains at a name keeps it and does not become a conflict
+   * copy.
+   */
   isMover?: boolean | undefined
 }
 
 /**
- * The state after the edits, the tags of what they put there, in their order, and the paths at which they may have crossed a rename.
- * Throws what reading and writing blocks throw.
+ * Returns the state after the edits, the tag of each edit's result, and the paths at which an edit may have raced with
+ * a rename. Throws if a block cannot be read or written.
  */
 export async function editState(
   deps: DirectoriesDeps,
@@ -35,13 +38,13 @@ export async function editState(
   edits: readonly Edit[],
   author: Author,
 ): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
-  // A join checks the depth, which no single node shows.
-  if (edits.some(({ path, now }) => now && path.split('/').length > limits.folderLevelsMax))
+  // Other machines check the depth when they join this state. Encoding a single node cannot catch it, so check it here.
+  if (edits.some(({ path, now }) => now && path.split('/').length > folderLimits.levelsMax))
     throw invalid('a path with too many levels')
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   let { top } = state
   let index = 0
-  // Both ends of a rename come in one call, however large it is. The rows in memory stay bounded.
+  // The edits of a rename, however many, come in one call. Batches bound the number of rows in memory.
   for (const batch of byDirectories(edits)) {
     const extended = await withExtensions(deps.nodes, state, batch)
     const placed = extended.map((edit) => ({ ...edit, index: index++, names: edit.path.split('/') }))
@@ -67,7 +70,7 @@ function* byDirectories(edits: readonly Edit[]): Generator<readonly Edit[]> {
 }
 
 interface Placed extends Edit {
-  /** In the order in which the edits were given. */
+  /** The edit's position in the caller's list. */
   index: number
   names: string[]
 }
@@ -78,7 +81,7 @@ class Editing {
   readonly tags = new Map<number, string>()
   stranded: Stranded[] = []
   readonly #renames: Rename[] = []
-  /** Writes of this author, with those of before; 0 while there is none of now. */
+  /** The author's total count of writes; 0 until this change has made one. */
   count = 0
   readonly #deps: UpdateDeps
   readonly #author: Author
@@ -125,10 +128,10 @@ class Editing {
     })
     await takeSome([...edits.map(({ names }) => names[level]!), ...here.flatMap(({ tag }) => tag?.row ?? [])])
     await takeCopyNames(here.map(({ name }) => name))
-    // A copy that is deleted with its file needs no row.
+    // A conflict copy that is deleted together with its file needs no row of its own.
     const deleted = new Set(here.flatMap(({ edit, tag }) => (edit.now || !tag ? [] : [...tag.dots])))
     for (const { edit, name, tag } of here) {
-      // Earlier edits of this batch may have changed the answer.
+      // Earlier edits of this batch may have changed which names are taken.
       if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
       if (!edit.now && tag?.row === name && !this.#author.isMover) this.#beforeDeletion(rows, name, tag, deleted)
       const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
@@ -151,7 +154,7 @@ class Editing {
     rows: Rows,
     name: string,
     tag: Tag | undefined,
-    { path, now, copyOfMs, from: origin }: Edit,
+    { path, now, copyOfMs, from: origin, alsoFrom = [], isLate }: Edit,
   ): string | undefined {
     const from = tag?.row ?? name
     const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
@@ -162,16 +165,19 @@ class Editing {
     }
     const same = rows.get(name)!.live.filter(({ item }) => isSameContent(item, now))
     const isThere = same.some(({ dot, item }) => gone.has(keyOfDot(dot)) && isSameItem(item, now))
-    // Another machine has added the same, or this edit has come before, or nothing has changed.
-    if (isThere || (same.length > 0 && gone.size === 0)) return tagOf({ entries: same, row: name })
+    if (isLate && !isThere) return undefined
+    // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
+    if ((isThere && !isLate) || (same.length > 0 && gone.size === 0)) return tagOf({ entries: same, row: name })
     const base = both[0]!.live.length === 0 && both[0]!.past.find((one) => tag?.dots.has(keyOfDot(one.dot)))
     if (base && base.item.type !== 'folder') this.#noteStranded(path, both[0]!, base)
+    for (const { dot } of repeatsOf(both[0]!, ({ dot }) => tag?.dots.has(keyOfDot(dot)) === true))
+      gone.add(keyOfDot(dot))
     const dot = this.#next()
     if (tag && from === name && now.type !== 'folder') this.#giveNames(rows, name, gone)
     this.#end(rows, [from, name], gone, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
-    if (origin) this.#renames.push({ from: origin, entry })
+    if (origin) for (const one of [origin, ...alsoFrom]) this.#renames.push({ from: one, entry })
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
   }
 
@@ -179,11 +185,11 @@ class Editing {
     const row = rows.get(name)!
     if (!hasConflict(row)) return
     const gone = writtenSince([row], dots, this.#author)
-    // A directory may be there for its contents alone.
+    // A directory may have no entry of its own, and exist only because it has contents.
     if (gone.size > 0 || row.below?.items) this.#giveNames(rows, name, gone.union(deleted))
   }
 
-  /** A version that its own write has ended. */
+  /** Records suspect content as a version that its own write ends, so that it is never current. */
   #addSuspect(rows: Rows, name: string, item: StoredItem): undefined {
     if (rows.get(name)!.past.some((version) => isSuspect(version) && isSameContent(version.item, item))) return
     const dot = this.#next()
@@ -196,15 +202,16 @@ class Editing {
     if (departure) this.stranded.push({ path, ...departure, base: base.item.type === 'folder' ? undefined : base })
   }
 
-  /** Other contents of a name are moved to the names by which they are shown. */
+  /** Moves the conflicting contents of a row to rows of their own, under the names by which they are shown. */
   #giveNames(rows: Rows, name: string, except: ReadonlySet<string>): void {
     const row = rows.get(name)!
     const isOther = ({ dot, item }: Entry) => item.type !== 'folder' && !except.has(keyOfDot(dot))
     if (!row.live.some(isOther)) return
-    for (const shown of shownOf([name, row], isTakenBeside(rows, name))) {
+    for (const shown of shownOf([name, row], isTakenByOtherRow(rows, name))) {
       const others = shown.entries.filter(isOther)
       const [latest] = others
-      // One that has the name now came after this disk was written: the CIDs decide again.
+      // Content that holds the name now arrived after this disk was written. It stays, and CID order picks the winner
+      // again.
       if (!latest || shown.name === name) continue
       const dot = this.#next()
       this.#end(rows, [name], new Set(others.map((entry) => keyOfDot(entry.dot))), dot)
@@ -231,18 +238,19 @@ class Editing {
 function unknownCopyNames(rows: Rows, names: readonly string[]): string[] {
   return names
     .filter((name) => hasConflict(rows.get(name)!))
-    .flatMap((name) => shownOf([name, rows.get(name)!], isTakenBeside(rows, name)))
+    .flatMap((name) => shownOf([name, rows.get(name)!], isTakenByOtherRow(rows, name)))
     .map(({ name }) => name)
     .filter((name) => !rows.has(name))
 }
 
-function isTakenBeside(rows: Rows, name: string): (other: string) => boolean {
+function isTakenByOtherRow(rows: Rows, name: string): (other: string) => boolean {
   return (other) => other !== name && isShown(rows.get(other))
 }
 
 /**
- * Those of the writes that still stand, or what this disk itself wrote in their place: after a crash it may not have noted the
- * tag of its last edit. A conflict copy that has got a row of its own meanwhile is still the same write.
+ * The dots that an edit replaces: those of `dots` that are still live, or the writes by which this disk itself
+ * replaced them, since after a crash it may not have recorded the tag of its last edit. A conflict copy that has moved
+ * to its own row meanwhile counts as the same write.
  */
 function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
   const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer
@@ -262,7 +270,19 @@ function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer,
   return standing
 }
 
-/** A disk knows nothing of extensions, so one that `b` lacks is no difference. */
+/**
+ * The live files that merely duplicate a base version, as when a rename is linked late. An edit of that version
+ * replaces them too.
+ */
+export function repeatsOf({ live, past }: Row, isBase: (version: Entry) => boolean): Entry[] {
+  return live.filter(
+    ({ dot, item }) =>
+      item.type === 'file' &&
+      past.some((one) => one.by && isSameDot(one.by, dot) && isSameItem(one.item, item) && isBase(one)),
+  )
+}
+
+/** Compares content and attributes. A disk does not store `extension`, so it is compared only if `b` has one. */
 function isSameItem(a: StoredItem, b: StoredItem): boolean {
   if (b.extension && !(a.extension && sameBytes(a.extension, b.extension))) return false
   if (a.type === 'file' && b.type === 'file') return a.mode === b.mode && a.mtimeMs === b.mtimeMs && isSameContent(a, b)

@@ -1,5 +1,5 @@
-// A folder's map as blocks: what they hold, and the checks of those that others made. Equal content has equal bytes, so that two
-// states are compared by their CIDs. Pure.
+// Encodes a folder's map as blocks, and validates blocks from other machines. The encoding is deterministic, so two
+// states can be compared by their CIDs. Pure.
 
 import { limits } from '../../core/limits.ts'
 import {
@@ -20,6 +20,7 @@ import {
   tuple,
 } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
 import type { Item } from '../types.ts'
 import { hasEarlyDate, packDate, unpackDate } from './dates.ts'
 import { mapLimits } from './limits.ts'
@@ -35,7 +36,10 @@ export const item: Shape<Item> = rows('item', 'type', {
   folder: { mode },
 })
 
-/** A row of `width` values with one more that is omitted when undefined, so that values without it have the bytes of form 1. */
+/**
+ * Adds the optional field `key` to a shape that is packed as an array of `width` values. The field is omitted when
+ * undefined, so that values without it are encoded as in earlier revisions of the format.
+ */
 function extended<T extends object, K extends keyof T>(
   base: Shape<T>,
   { key, width, shape }: { key: K; width: number; shape: Shape<NonNullable<T[K]>> },
@@ -56,7 +60,7 @@ function extended<T extends object, K extends keyof T>(
   }
 }
 
-// Only files have six values.
+// Of all items, only files are packed as six values, so only they can have an extension.
 const extendedItem = extended<StoredItem, 'extension'>(item, {
   key: 'extension',
   width: 6,
@@ -73,7 +77,7 @@ const storedItem: Shape<StoredItem> = {
 }
 
 const anyWriter = text('writer', limits.folderWriterCharactersMax)
-/** Copies have names that are made from it, and so it becomes a part of paths too. */
+/** A writer ID becomes part of the names of conflict copies, so it must be safe in a path. */
 const writer: Shape<string> = {
   pack: anyWriter.pack,
   read(value, refuse) {
@@ -98,7 +102,7 @@ const onlyTrue: Shape<true> = {
 const purged = extended<Purged, 'andEarlier'>(dot, { key: 'andEarlier', width: 2, shape: onlyTrue })
 
 const entry = { dot, item: storedItem, atMs: count('time'), isCopy: flag }
-const versionsMost = limits.folderVersionsLast + limits.folderVersionsMax
+const versionsMost = mapLimits.versionsLast + mapLimits.versionsMax
 
 const directory = row('directory', {
   names: cid('CID'),
@@ -114,13 +118,13 @@ const directory = row('directory', {
 }) satisfies Shape<Directory>
 
 const one: Shape<Row> = row('row', {
-  live: list('list of entries', row('entry', entry), limits.folderWritersMax),
+  live: list('list of entries', row('entry', entry), folderLimits.writersMax),
   past: list('list of versions', row('version', { ...entry, untilMs: count('time'), by: maybe(dot) }), versionsMost),
   purged: list('list of versions', purged, Number.POSITIVE_INFINITY),
   below: maybe(directory),
 })
 
-// Long names are read in every form, because releases up to 0.4.0 stored them unchecked.
+// Long names are accepted in every form (format revision), because potluck up to 0.4.0 stored them unchecked.
 const anyName = text('name', mapLimits.nameBytesMax)
 const name: Shape<string> = {
   pack: anyName.pack,
@@ -143,7 +147,7 @@ const part = extended<Part, 'summary'>(
 
 const node: Shape<Node> = map('node', {
   rows: maybe(list('list of names', tuple<[string, Row]>('named row', name, one), Number.POSITIVE_INFINITY)),
-  parts: maybe(list('list of parts', maybe(part), limits.folderNodeParts)),
+  parts: maybe(list('list of parts', maybe(part), mapLimits.nodeParts)),
 })
 
 const bytesMax = limits.blockBytesMax
@@ -151,7 +155,7 @@ const bytesMax = limits.blockBytesMax
 export const nodes = message(node, { bytesMax, refuse: invalid })
 export const rowBytes = message(tuple<[string, Row]>('named row', name, one), { refuse: invalid })
 
-/** A label is shown in listings and typed in commands. */
+/** True for a valid snapshot label, which must be safe to show in listings and to type in commands. */
 export function isLabel(label: string): boolean {
   const isPlain = /^[^-\s]/u.test(label) && !/[@\p{Cc}\p{Bidi_Control}]|\s$/u.test(label)
   return isPlain && label.isWellFormed() && label.length <= mapLimits.labelCharactersMax
@@ -191,7 +195,7 @@ const packedState = row('state', {
   vector: list(
     'list of writers',
     tuple<[string, number]>('writer', writer, count('count of writes')),
-    limits.folderWritersMax,
+    folderLimits.writersMax,
   ),
   forgottenMs: count('time'),
   top: maybe(directory),

@@ -1,7 +1,7 @@
-// What a folder's machines know of one name in one directory: the entries that are there now, each with the dot of the write that
-// put it there, and the versions that were there before. Two states are joined without a clock and without their common past:
-// an entry stays if both have it, or if the other has not seen its dot; otherwise somebody who had seen it ended it, and it
-// becomes a version. Whatever the order of joins, all come to the same. Pure.
+// Operations on a row, which holds everything known about one name in one directory: the live entries, each with the
+// dot of its write, and the earlier versions. Joining two rows needs no clock and no common ancestor. An entry stays
+// live if both sides have it, or if the other side has not seen its dot; otherwise a machine that saw it has ended it,
+// and it becomes a version. Joins converge in any order. Pure.
 import type { Item } from '../types.ts'
 import { neverHad } from './repeated-dots.ts'
 import { thinned } from './thinning.ts'
@@ -23,13 +23,13 @@ export function joinVectors(a: Vector, b: Vector): Vector {
   return joined
 }
 
-/** One state's row, and all that this state has seen. */
+/** One state's row, with that state's version vector. */
 export interface Side {
   row: Row
   vector: Vector
 }
 
-/** All but `below`, which is joined on its own. */
+/** Joins two rows, except for `below`, which the caller joins separately. */
 export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINITY): Omit<Row, 'below'> {
   if (isNewTo(a, b.row)) return b.row
   const stays = (entry: Entry, { row, vector }: Side): boolean => {
@@ -47,7 +47,7 @@ export function joinRows(a: Side, b: Side, keptSinceMs = Number.POSITIVE_INFINIT
   return { live, purged, past: versions([...a.row.past, ...b.row.past, ...ended], { live, purged }) }
 }
 
-/** True for what nearly all rows of a new folder are: one write, of which the other side knows nothing. */
+/** The fast path for nearly all rows of a new folder: a single write that the other side has not seen. */
 function isNewTo({ row, vector }: Side, { live, past, purged }: Row): boolean {
   const isOne = live.length === 1 && past.length === 0 && purged.length === 0
   return isOne && row === emptyRow && !hasSeen(vector, live[0]!.dot)
@@ -64,7 +64,7 @@ export function addEntry(row: Row, entry: Entry): Row {
   return { ...row, live: sorted([...row.live, entry]) }
 }
 
-/** The row without any version. What others still have of them goes when they join. */
+/** The row without its versions. Other machines drop those versions when they join this row. */
 export function purge(row: Row, form: Form): Row {
   // A writer's dots reach every machine in order, so its earlier ones in this row have ended too, unless they are live here.
   const isRange = ({ writer, count }: Dot) =>
@@ -74,7 +74,7 @@ export function purge(row: Row, form: Form): Row {
   return { ...row, past: [], purged }
 }
 
-/** Sorted, and without dots that others in the list stand for. */
+/** Sorts purged dots and drops those that a range in the list already covers. */
 function withoutRedundant(purged: readonly Purged[]): Purged[] {
   if (purged.length === 0) return []
   const ranges = rangesOf(purged)
@@ -95,12 +95,15 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
   return ranges.has(dot.writer) && hasSeen(ranges, dot)
 }
 
-/** As a state's `forgottenMs`: versions were forgotten by a clock that has turned out wrong, so it is not known up to when. */
+/**
+ * A special value of `forgottenMs`: versions were expired by a clock that proved wrong, so the real cutoff is unknown.
+ */
 export const unknownForgottenMs = 1
 
 /**
- * The row without versions that ended before a time. `isKnown`: whoever chose the time had seen this write. A version that another
- * write ended has not had its retention period, whatever date it bears, so it stays with the earliest end that is kept.
+ * The row without the versions that ended before `beforeMs`. `isKnown`: the machine that chose the cutoff had seen
+ * this write. A version that an unseen write ended has not had its retention period, whatever its date, so it is kept,
+ * with its end moved to the cutoff.
  */
 export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean = () => true): Row {
   if (row.past.every(({ untilMs }) => untilMs >= beforeMs)) return row
@@ -111,7 +114,7 @@ export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean
   return { ...row, past: past.sort(compareVersions) }
 }
 
-/** The row without some versions, which no join brings back. */
+/** The row without the versions that `isGone` selects. They are recorded as purged, so no join brings them back. */
 export function purgeSome(row: Row, isGone: (version: Version) => boolean, form: Form): Row {
   const staying = [...row.live, ...row.past.filter((version) => !isGone(version))]
   const isRange = ({ writer, count }: Dot): boolean =>
@@ -121,7 +124,7 @@ export function purgeSome(row: Row, isGone: (version: Version) => boolean, form:
   return { ...row, purged, past: versions(row.past, { live: row.live, purged }) }
 }
 
-/** Those to keep, each once. */
+/** The versions to keep, newest first: deduplicated, thinned, and without purged or live ones. */
 function versions(all: readonly Version[], { live, purged }: Pick<Row, 'live' | 'purged'>): Version[] {
   const gone = new Set(purged.map(keyOfDot))
   const isLive = ({ dot, item }: Entry): boolean =>
@@ -137,7 +140,10 @@ function compareVersions(a: Version, b: Version): number {
   return b.untilMs - a.untilMs || compareDots(a.dot, b.dot) || compareTexts(endOf(a), endOf(b))
 }
 
-/** An end that names its write outranks the one that a join makes up, which has the same time after a clock that was behind. */
+/**
+ * Sorts a version whose ending write is known before the placeholder that a join creates. Both have the same end time
+ * if the ending machine's clock was behind.
+ */
 const endOf = ({ by }: Version) => (by ? keyOfDot(by) : '\uffff')
 
 export function isSameDot(a: Dot, b: Dot): boolean {
@@ -158,7 +164,7 @@ export function keyOfDot({ writer, count }: Dot): string {
   return `${writer}.${count}`
 }
 
-// Two writes have one dot only where a disk was set back without being noticed. Both contents count then.
+// Two writes share a dot only if a disk was rolled back unnoticed. The key includes the content, so that both are kept.
 function keyOfEntry({ dot, item }: Entry): string {
   return `${keyOfDot(dot)} ${contentKey(item)}`
 }
@@ -178,7 +184,7 @@ export function compareTexts(a: string, b: string): number {
 }
 
 function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
-  // Nearly always. A CID keeps the text that it was once asked for, and that takes several times as much as its bytes.
+  // The usual case. Avoid computing a key: a CID caches its string form, which is several times larger than its bytes.
   if (items.length <= 1) return [...items]
   const seen = new Set<string>()
   return items.filter((item) => {
@@ -187,7 +193,9 @@ function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
   })
 }
 
-/** A machine's name as its writers start. Only letters and digits, because file names are made from it. */
+/**
+ * The start of a machine's writer IDs: its name reduced to letters, digits and hyphens, since file names contain it.
+ */
 export function writerPrefix(machine: string): string {
   return (
     machine
@@ -198,7 +206,7 @@ export function writerPrefix(machine: string): string {
   )
 }
 
-/** The name of the machine that a writer is. */
+/** The machine name in a writer ID. */
 export function machineOf({ writer }: Pick<Dot, 'writer'>): string {
   return writer.replace(/~[^~]*$/, '')
 }
@@ -208,7 +216,7 @@ export function isSuspect(entry: Entry | Version): boolean {
   return 'by' in entry && entry.by !== undefined && isSameDot(entry.by, entry.dot)
 }
 
-/** What was there at a time: several, if there was a conflict. */
+/** The entries that were live at a time: several if there was a conflict. */
 export function entriesAt({ live, past }: Row, atMs: number): (Entry | Version)[] {
   const ended = past.filter((version) => version.atMs <= atMs && version.untilMs > atMs)
   return [...live.filter((entry) => entry.atMs <= atMs), ...ended]

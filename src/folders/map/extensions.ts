@@ -1,4 +1,5 @@
-// Only S3 writes extensions. They describe a file's content, so they stay when another writer renames it or changes its mode or time.
+// Carries a file's `extension`, the bytes of metadata that S3 stores with it, over to later edits. The metadata
+// describes the content, so it stays when another writer renames the file or changes its mode or time.
 import type { Edit } from '../types.ts'
 import { isSameContent, keyOfDot } from './entries.ts'
 import type { Nodes } from './nodes.ts'
@@ -6,7 +7,7 @@ import { rowsAt } from './paths.ts'
 import { parseTag } from './tags.ts'
 import type { State, StoredItem } from './types.ts'
 
-/** Gives each file without an extension that of the entry which it replaces or was renamed from, if the content is the same. */
+/** Copies each missing extension from the entry that the edit replaces or renames, if the content is the same. */
 export async function withExtensions(
   nodes: Nodes,
   { form, top }: State,

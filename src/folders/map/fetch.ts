@@ -1,18 +1,18 @@
-// Fetching the part of another machine's map that is not here, a level at a time. What is here is not read: it came with all that is
-// below it, and the few times that it did not, whoever joins the two fetches the rest.
+// Fetches the missing part of another machine's map, one level at a time. A node that is already stored is not read,
+// because it normally arrived with everything below it. In the rare case that it did not, the join fetches the rest.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
+import { Seen } from '../../content/files/read/dag.ts'
 import type { Block } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReader, BlockStore } from '../../core/ports.ts'
-import { Seen } from '../../content/files/read/dag.ts'
 import { invalid } from '../errors.ts'
 import { below, type Nodes } from './nodes.ts'
 import type { Directory, Node, State } from './types.ts'
 
-/** A block of a map, with the digits that lead to it. */
+/** A node of a map, with the hash prefix of its position in the tree. */
 interface Place {
   cid: CID
   at: string
@@ -21,18 +21,18 @@ interface Place {
 interface FetchMapDeps {
   reader: Required<Pick<BlockReader, 'bringAll'>>
   store: Pick<BlockStore, 'has'>
-  nodes: Pick<Nodes, 'learn'>
+  nodes: Pick<Nodes, 'decodeAndCache'>
 }
 
-/** Throws FOLDER_INVALID, and what the reader throws. The reader puts into the store what it brings. */
+/** The reader must store the blocks that it fetches. Throws FOLDER_INVALID, and the reader's errors. */
 export async function fetchMap(
   { reader, store, nodes }: FetchMapDeps,
   top: Directory | undefined,
   { signal }: Abortable = {},
 ): Promise<void> {
-  // What comes is in the store only after a while, and others may have put one block at more places than anybody can read.
+  // Fetched blocks reach the store with a delay, and a malicious map may link one block from countless places.
   const seen = new Seen()
-  /** By the hash of each block that is awaited, the digits that lead to it. */
+  /** The hash prefix of each requested node, by the hash of its block. */
   const awaited = new Map<string, string>()
   let failure: unknown
   const toFetch = (places: Place[]) => {
@@ -47,9 +47,9 @@ export async function fetchMap(
     const at = awaited.get(hash)
     awaited.delete(hash)
     try {
-      return failure || at === undefined ? [] : toFetch(placesIn(nodes.learn(block, at), at))
+      return failure || at === undefined ? [] : toFetch(placesIn(nodes.decodeAndCache(block, at), at))
     } catch (error) {
-      // Thrown from here it would end the fetching of files too.
+      // Throw later: an exception from this callback would also abort the fetching of files.
       failure = error
       return []
     }

@@ -1,5 +1,5 @@
-// Looking at a folder's map: what happened last, which versions of a path there are, which files lost their names. Directories in which
-// nothing of it can be are not read.
+// Queries of a folder's map: the latest changes, the versions of a path, and the conflict copies. Directories that
+// cannot contain a result are not read.
 import { FoldersError } from '../errors.ts'
 import { type Change, changesOf, newestFirst } from './changes.ts'
 import { type ConflictCopy, conflictCopiesIn } from './copies.ts'
@@ -9,7 +9,7 @@ import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
-/** The last changes at and below a path, newest first. Throws FOLDER_PATH_UNKNOWN if there never was anything. */
+/** The latest changes at and below a path, newest first. Throws FOLDER_PATH_UNKNOWN if the path never existed. */
 export async function changesIn(
   nodes: Nodes,
   top: Directory | undefined,
@@ -20,7 +20,7 @@ export async function changesIn(
   return place ? await recentIn(nodes, place, own, most) : own
 }
 
-/** The same with the changes from before renames, under the paths of that time. */
+/** Like `changesIn`, but includes the changes from before renames, under the paths of that time. */
 export async function historyOf(
   nodes: Nodes,
   top: Directory | undefined,
@@ -32,7 +32,7 @@ export async function historyOf(
   for (const stay of stays) {
     const { below: directory } = stay.row
     const below = directory ? await recentIn(nodes, { path: `${stay.path}/`, directory }, [], most) : []
-    // A file may have had one name twice.
+    // Deduplicate, since a file may have been renamed back to an earlier name.
     for (const one of [...changesOfStay(stay), ...below.filter(({ atMs }) => atMs < stay.untilMs)]) {
       const key = `${one.atMs} ${one.machine} ${one.cid} ${one.path}`
       if (!changes.has(key)) changes.set(key, one)
@@ -57,7 +57,7 @@ async function rowAt(
   return { ...(row && { row }), ...(directory && { place: { path, directory } }) }
 }
 
-/** What is another now than at a time, in the order of the paths: what changed and changed back is not. */
+/** The files that differ from their content at a given time, sorted by path. A change that was reverted is omitted. */
 export async function* changedSince(
   nodes: Nodes,
   top: Directory | undefined,
@@ -82,7 +82,7 @@ export async function* changedSince(
   }
 }
 
-/** Files that lost their names to others, with the machines that wrote them. */
+/** The conflict copies, with the machines that wrote them. */
 export async function copiesIn(nodes: Nodes, top: Directory | undefined, most: number): Promise<ConflictCopy[]> {
   return top?.copies ? await conflictCopiesIn(nodes, top, most) : []
 }

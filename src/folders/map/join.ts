@@ -1,9 +1,9 @@
-// Joining what two machines know of a folder. Only what differs is read, and where both know the same nothing is. The result does
-// not depend on who joins, nor on the order in which any number of states are joined.
+// Joins (merges) two states of a folder, reading only the nodes that differ. The result depends neither on the machine
+// that joins nor on the order in which states are joined.
 
-import { limits } from '../../core/limits.ts'
 import { Seen } from '../../content/files/read/dag.ts'
 import { invalid } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow, forget, hasSeen, joinRows, joinVectors, keyOfDot } from './entries.ts'
 import { isSameRow } from './same.ts'
@@ -15,13 +15,13 @@ export const emptyState: State = { form: 1, vector: new Map(), forgottenMs: 0, t
 
 interface JoinDeps extends DirectoriesDeps {
   /**
-   * Hears the end of each version that the own state did not have. The caller then sees to it that these get a whole retention
-   * period, so those that are dated before `forgottenMs` are kept too.
+   * Called with the end time of each version that the local state did not have. The caller must give these versions a
+   * full retention period, so those dated before `forgottenMs` are kept too.
    */
   onArrival?: ((untilMs: number) => void) | undefined
 }
 
-/** Throws FOLDER_INVALID if `other` is nothing that anybody can have, and what reading and writing blocks throw. */
+/** Throws FOLDER_INVALID if `other` is malformed, and the errors of reading and writing blocks. */
 export async function joinStates(deps: JoinDeps, one: State, other: State): Promise<State> {
   const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
   const form = Math.max(one.form, other.form) as Form
@@ -49,8 +49,8 @@ export async function joinStates(deps: JoinDeps, one: State, other: State): Prom
 }
 
 /**
- * The same content in a later form; the state itself if it has that form already. Leaving form 1 reads the whole map. Releases
- * that do not know the form refuse the result, and every state that is joined with it.
+ * The same content in a later form (format revision); the state itself if it has that form already. Leaving form 1
+ * reads the whole map. A potluck that does not know the form refuses the result, and every state joined with it.
  */
 export async function upgradeState(deps: DirectoriesDeps, state: State, form: Form = 2): Promise<State> {
   if (state.form >= form) return state
@@ -118,19 +118,20 @@ interface Joining extends UpdateDeps, JoinDeps {
   /** Both states have seen this write. */
   isKnown: (by: Dot) => boolean
   /**
-   * The own state has seen more than the other, including all its deletions, and has no expired versions. Rows that the other
-   * lacks then stay as they are and need not be read.
+   * The local state has seen more than the other, including all its deletions, and has no expired versions. Rows that
+   * the other lacks then stay as they are and need not be read.
    */
   isAhead: boolean
-  /** Directories of the other state. */
+  /** The directories of the other state that have been visited. */
   seen: Seen
 }
 
-/** `b` is what somebody else tells, and may be anything. */
+/** `b` comes from another machine and is untrusted. */
 async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number): Promise<Directory | undefined> {
   const { nodes, forgottenMs, seen } = joining
-  // Each write is at one place. A few directories that are in each other twice would have more paths than anybody can read.
-  if (b.directory && (!seen.add(b.directory.names) || depth > limits.folderLevelsMax))
+  // A valid map contains each directory once, since each write has one path. Repeated ones could give exponentially
+  // many paths.
+  if (b.directory && (!seen.add(b.directory.names) || depth > folderLimits.levelsMax))
     throw invalid('directories that lead nowhere')
   const update = new DirectoryUpdate(joining, a.directory)
   const roots = [a.directory?.names, b.directory?.names] as const

@@ -1,4 +1,5 @@
-// Limits of the folder map. Those marked "format" determine CIDs: changing one needs a new form.
+// Limits of the folder map. Those marked "format" determine CIDs: changing one needs a new form (format revision).
+const MiB = 1024 ** 2
 const KiB = 1024
 
 export const mapLimits = {
@@ -8,7 +9,7 @@ export const mapLimits = {
   shardBits: 6,
   /** Format: size of the extension of a file item. A version in the bucket tree has its key, metadata and tags there. */
   extensionBytesMax: 20 * KiB,
-  /** Format: the same in form 2. S3 allows 2 KiB of user metadata for an object. */
+  /** Format: size of the extension of a file item in form 2. S3 allows 2 KiB of user metadata for an object. */
   form2ExtensionBytesMax: 4 * KiB,
   /** Format: the longest name of any file system (FUSE, ZFS). 255 UTF-16 units have at most 765 bytes. */
   nameBytesMax: KiB,
@@ -18,6 +19,8 @@ export const mapLimits = {
   batchRows: 2_000,
   /** Written blocks are held in memory until they are flushed, which happens at this size. */
   unflushedBytesMax: 4 * KiB * KiB,
+  /** Memory for decoded nodes that are cached although they were read only once. It fits at least four full nodes. */
+  recentNodesBytes: 320 * KiB,
   /** Summaries of form 1 nodes that are cached, at about 300 bytes each: enough for 400,000 rows. */
   summariesCached: 30_000,
   /** Directories whose conflicts with long names are cached. */
@@ -26,11 +29,31 @@ export const mapLimits = {
   tiedRowsMax: 200,
   /** Renames of one file that a query follows. Each takes a search. */
   renamesFollowedMax: 100,
-  /** A version ends no earlier than it began, so after a write by a fast clock its end is later than the rename that ended it. */
+  /**
+   * Clock skew allowed in the search for a rename. A version ends no earlier than it began, so one written by a fast
+   * clock ends later than the rename that ended it.
+   */
   renameSkewMs: 60_000,
-  /** Format: a snapshot's label, and the hexadecimal digits of its ID. */
+  /** Format: the length of a snapshot's label, and the number of hexadecimal digits in its ID. */
   labelCharactersMax: 100,
   snapshotIdDigits: 20,
-  /** Format: several times what one machine may add, so that the states of a partitioned cluster can still be joined. */
+  /**
+   * Format: snapshot entries in a state. Several times what one machine may add, so that the states of a partitioned
+   * cluster can still be joined.
+   */
   snapshotEntriesMax: 2_000,
+
+  /** How many of a file's latest versions are exempt from thinning during the retention period. */
+  versionsLast: 100,
+  /**
+   * Versions kept in addition to `versionsLast`, such as one for each hour of 30 days. The row of a file that changes
+   * constantly stays below 100 KB.
+   */
+  versionsMax: 720,
+  /** Bytes of rows in one node of the map. A change rewrites this much, and each node adds 50 bytes to its parent. */
+  nodeBytes: 8 * KiB,
+  /** The fan-out of a directory's tree of nodes. */
+  nodeParts: 16,
+  /** Memory for the cache of a map's decoded nodes. */
+  nodesKeptBytes: 16 * MiB,
 } as const

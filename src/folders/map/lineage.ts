@@ -8,7 +8,7 @@ import { rowsAt } from './paths.ts'
 import { originsOf } from './renames.ts'
 import type { Directory, Entry, Row } from './types.ts'
 
-/** A path, and its row as it was until the file or directory left. */
+/** A period that a file or directory spent at one path, with the row as it was until the rename. */
 export interface Stay {
   path: string
   row: Row
@@ -38,7 +38,7 @@ export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: 
   return stays
 }
 
-/** For something that was deleted before a directory above it was renamed. */
+/** The lineage of a path that was deleted before a directory above it was renamed. */
 async function underFormerParent(
   nodes: Nodes,
   top: Directory | undefined,
@@ -58,7 +58,7 @@ export function changesOfStay({ path, row, untilMs, renamedFrom }: Stay): Change
   return changesOf(path, row, renamedFrom).filter(({ what, atMs }) => what !== 'deleted' || atMs < untilMs)
 }
 
-/** The path that had, at a time, what is at this path now. A path that had something of its own then stands for itself. */
+/** The path that a file or directory had at a given time. If the present path already existed then, it is returned. */
 export async function formerPath(
   nodes: Nodes,
   top: Directory | undefined,
@@ -66,7 +66,7 @@ export async function formerPath(
   atMs: number,
 ): Promise<readonly string[]> {
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'), atMs)
-  // A directory may have existed through its contents alone.
+  // A directory may have had no entry of its own, and existed only because it had contents.
   const stay = stays.find(({ row }) => entriesAt(row, atMs).length > 0) ?? stays.findLast(({ row }) => row.below)
   return stay?.path.split('/') ?? names
 }

@@ -1,24 +1,24 @@
-// The names of one directory as a tree of blocks, split by the hashes of the names. Its shape depends on the names and what is
-// known of them alone, not on the order in which they came: two trees with the same names have the same CID, those that differ
-// in one name share all blocks but a few, and what differs between two trees is found without reading the rest.
+// Stores the rows of one directory as a tree of blocks, split by the hashes of their names. The tree's shape depends
+// only on the rows, not on their insertion order. Equal trees therefore have the same CID, trees that differ in one
+// name share all but a few blocks, and the differences between two trees are found without reading the rest.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
 import { Lru } from '../../base/lru.ts'
 import { Block, codecs, sha256Text } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { invalid } from '../errors.ts'
 import { nodes, rowBytes } from './encoding.ts'
 import { compareTexts, isEmpty } from './entries.ts'
 import { mapLimits } from './limits.ts'
+import { NodeCache } from './node-cache.ts'
 import { RelatedRows } from './related.ts'
 import { isSameRow } from './same.ts'
 import type { Shown } from './shown.ts'
 import { emptySummary, mergeSummaries, summarize } from './summary.ts'
 import type { Difference, Directory, Form, NamedRow, Node, Part, Row, Summary } from './types.ts'
 
-/** What became of a name; undefined: nothing is known of it any more. */
+/** The new row of each changed name; undefined removes the row. */
 export type RowChanges = ReadonlyMap<string, Row | undefined>
 
 interface Change {
@@ -28,7 +28,7 @@ interface Change {
   row: Row | undefined
 }
 
-/** A node and the digits that lead to it: it can be at no other place. */
+/** A decoded node with its hash prefix `at`, the only position in a tree at which it is valid. */
 interface Placed {
   node: Node
   at: string
@@ -43,17 +43,20 @@ export interface NodesDeps {
   writer: Pick<BlockWriter, 'put'> & Partial<Pick<BlockWriter, 'flush'>>
 }
 
-/** Blocks of maps, read and written. What is written can be read at once. */
+/** Reads and writes the blocks of maps. A written block can be read at once, even before it is flushed. */
 export class Nodes {
   readonly #reader: BlockReader
   readonly #local: BlockReader
   readonly #writer: NodesDeps['writer']
   readonly #signal: AbortSignal | undefined
-  /** Written, and perhaps not to be had from the reader yet. */
+  /** Written blocks that the reader may not have yet. */
   readonly #written = new Map<string, Block>()
   #writtenBytes = 0
-  readonly #read = new Lru<string, Placed>(limits.folderNodesKeptBytes, ({ weight }) => weight)
-  /** Form 1 does not store summaries. */
+  readonly #read = new NodeCache<Placed>({
+    keptWeight: mapLimits.nodesKeptBytes,
+    recentWeight: mapLimits.recentNodesBytes,
+  })
+  /** Computed summaries of nodes in form 1, which does not store them. */
   readonly #summaries = new Lru<string, Summary>(mapLimits.summariesCached)
   readonly related: RelatedRows = new RelatedRows(this)
 
@@ -64,24 +67,24 @@ export class Nodes {
     this.#signal = signal
   }
 
-  /** Everything written so far can be had from the reader. */
+  /** Call this once the reader has every block written so far. */
   flushed(): void {
     this.#written.clear()
     this.#writtenBytes = 0
   }
 
-  /** What was written since is not to be had after all. */
+  /** Discards the blocks written since the last flush, when they will not be stored after all. */
   forgetWritten(): void {
     for (const key of this.#written.keys()) this.#read.delete(key)
     this.flushed()
   }
 
-  /** A block of the tree or of a directory's picture. */
+  /** Reads a block of the map or of a UnixFS directory. */
   async get(cid: CID): Promise<Block> {
     return this.#written.get(textOf(cid.bytes)) ?? (await this.#reader.get(cid, { signal: this.#signal }))
   }
 
-  /** The same without fetching. */
+  /** Like `get`, but never fetches from other machines. */
   async getLocal(cid: CID): Promise<Block> {
     return this.#written.get(textOf(cid.bytes)) ?? (await this.#local.get(cid, { signal: this.#signal }))
   }
@@ -95,35 +98,35 @@ export class Nodes {
     this.flushed()
   }
 
-  /** The node to which these digits lead. Throws FOLDER_INVALID, and what the reader throws. */
+  /** Reads the node at the hash prefix `at`. Throws FOLDER_INVALID, and the reader's errors. */
   async node(cid: CID, at = ''): Promise<Node> {
     const key = textOf(cid.bytes)
     const known = this.#read.get(key)
-    return known?.at === at ? known.node : this.learn(await this.get(cid), at)
+    return known?.at === at ? known.node : this.decodeAndCache(await this.get(cid), at)
   }
 
-  /** The node that a block is, which need not be read again soon. Throws FOLDER_INVALID. */
-  learn({ cid, bytes }: Block, at: string): Node {
+  /** Decodes, validates and caches a node. Throws FOLDER_INVALID. */
+  decodeAndCache({ cid, bytes }: Block, at: string): Node {
     const node = nodes.decode(bytes)
     requirePlace(node, at)
     this.#read.set(textOf(cid.bytes), { node, at, weight: decodedBytes(bytes) })
     return node
   }
 
-  /** Names in a directory, those that are not shown included. */
+  /** The number of rows in a directory, including those of deleted names. */
   async count(root: CID): Promise<number> {
     const { rows, parts = [] } = await this.node(root)
     return rows ? rows.length : parts.reduce((sum, part) => sum + (part?.count ?? 0), 0)
   }
 
-  /** All names, in order. */
+  /** All rows, sorted by name. */
   async rows(root: CID | undefined, at = ''): Promise<[name: string, row: Row][]> {
     const found: [string, Row][] = []
     for await (const rows of this.groups(root, at)) for (const [name, row] of rows) found.push([name, row])
     return found.sort(([a], [b]) => compareTexts(a, b))
   }
 
-  /** The same, some at a time and in no order: all of a large directory take very much memory. */
+  /** All rows, in unsorted batches, which bounds the memory for a large directory. */
   async *groups(root: CID | undefined, at = ''): AsyncGenerator<readonly (readonly [name: string, row: Row])[]> {
     const waiting = root ? [{ cid: root, at }] : []
     for (let next = waiting.pop(); next; next = waiting.pop()) {
@@ -133,7 +136,7 @@ export class Nodes {
     }
   }
 
-  /** The same, but only from nodes whose summary passes a test. Nodes come in a fixed order. */
+  /** Like `groups`, but only from nodes whose summary passes a test. Nodes come in a fixed order. */
   async *groupsWhere(root: CID, isWanted: (summary: Summary) => boolean, at = ''): AsyncGenerator<readonly NamedRow[]> {
     const { rows, parts = [] } = await this.node(root, at)
     if (rows) yield rows
@@ -142,7 +145,7 @@ export class Nodes {
         yield* this.groupsWhere(part.cid, isWanted, below(at, digit))
   }
 
-  /** In form 1, the first call reads all nodes below. */
+  /** The summary of a subtree. Form 1 does not store summaries, so there the first call reads all nodes below. */
   async summaryOf({ cid, summary }: Pick<Part, 'cid' | 'summary'>, at = ''): Promise<Summary> {
     const known = summary ?? this.#summaries.get(textOf(cid.bytes))
     if (known) return known
@@ -158,7 +161,7 @@ export class Nodes {
     return (await this.rowsOf(root, [name])).get(name)
   }
 
-  /** What is known of some names. Each block is read once, though the names may be all over the tree. */
+  /** Looks up the rows of several names, reading each block only once. */
   async rowsOf(root: CID | undefined, names: Iterable<string>, from = ''): Promise<Map<string, Row>> {
     const found = new Map<string, Row>()
     const find = async (cid: CID | undefined, some: Pick<Change, 'name' | 'digits'>[], at: string) => {
@@ -174,13 +177,13 @@ export class Nodes {
     return found
   }
 
-  /** What is shown at a path. */
+  /** The visible item at a path. */
   async shownAt(top: Directory | undefined, path: readonly string[]): Promise<Shown | undefined> {
     const text = path.join('/')
     return (await this.shownAtAll(top, [text])).get(text)
   }
 
-  /** What is shown at each of these paths. */
+  /** The visible item at each of these paths. */
   async shownAtAll(top: Directory | undefined, paths: readonly string[]): Promise<Map<string, Shown>> {
     const found = new Map<string, Shown>()
     const find = async (directory: Directory | undefined, some: { path: string; names: string[] }[], level: number) => {
@@ -207,7 +210,7 @@ export class Nodes {
     return (await this.#change(root, all, '', form))?.cid
   }
 
-  /** Names that differ between two trees, with what both have: some at a time and in no order, as in `groups`. */
+  /** The names whose rows differ between two trees, with both rows, in unsorted batches. */
   async *differences(one: CID | undefined, other: CID | undefined): AsyncGenerator<readonly Difference[]> {
     const waiting = [{ one, other, at: '' }]
     for (let next = waiting.pop(); next; next = waiting.pop()) {
@@ -219,7 +222,7 @@ export class Nodes {
         for await (const some of this.#differencesFrom(right.rows, one, at))
           yield some.map(([name, its, own]) => [name, own, its])
       else
-        for (let digit = 0; digit < limits.folderNodeParts; digit++)
+        for (let digit = 0; digit < mapLimits.nodeParts; digit++)
           waiting.push({
             one: left?.parts?.[digit]?.cid,
             other: right?.parts?.[digit]?.cid,
@@ -228,7 +231,7 @@ export class Nodes {
     }
   }
 
-  /** The same, but only for names that `other` has. Reads of `one` are limited to those names. */
+  /** Like `differences`, but only for names that `other` has. Reads of `one` are limited to those names. */
   async *differencesIn(one: CID | undefined, other: CID | undefined, at = ''): AsyncGenerator<readonly Difference[]> {
     if (!other || one?.equals(other)) return
     const [left, right] = [one && (await this.node(one, at)), await this.node(other, at)]
@@ -267,17 +270,18 @@ export class Nodes {
     const node = cid && (await this.node(cid, at))
     if (!node?.parts) {
       const rows = new Map(node?.rows)
-      for (const { name, row } of changes) {
-        if (row && !isEmpty(row)) rows.set(name, row)
-        else rows.delete(name)
+      const changed: Weighed[] = []
+      for (const { name, digits, row } of changes) {
+        rows.delete(name)
+        if (row && !isEmpty(row)) changed.push({ name, digits, row, weight: weightOf(name, row), count: 1 })
       }
-      return await this.#build(Array.from(rows, weighed), at, form)
+      return await this.#build(changed.concat(Array.from(rows, weighed)), at, form)
     }
     const parts: (Part | undefined)[] = [...node.parts]
     for (const [digit, some] of byDigit(changes, at.length))
       parts[digit] = await this.#change(parts[digit]?.cid, some, below(at, digit), form)
     const left = parts.filter((part) => part !== undefined)
-    if (!isTogether(left)) return await this.#save({ rows: undefined, parts }, at, left, form)
+    if (!fitsOneNode(left)) return await this.#save({ rows: undefined, parts }, at, left, form)
     const rows: [string, Row][] = []
     for (const [digit, part] of parts.entries()) rows.push(...(await this.rows(part?.cid, below(at, digit))))
     return await this.#build(rows.map(weighed), at, form)
@@ -285,20 +289,20 @@ export class Nodes {
 
   async #build(rows: Weighed[], at: string, form: Form): Promise<Part | undefined> {
     if (rows.length === 0) return undefined
-    if (isTogether(rows)) {
+    if (fitsOneNode(rows)) {
       const inOrder = rows.sort((a, b) => compareTexts(a.name, b.name)).map(({ name, row }) => [name, row] as const)
       return await this.#save({ rows: inOrder, parts: undefined }, at, rows, form)
     }
-    const parts: (Part | undefined)[] = Array(limits.folderNodeParts).fill(undefined)
+    const parts: (Part | undefined)[] = Array(mapLimits.nodeParts).fill(undefined)
     for (const [digit, some] of byDigit(rows, at.length)) parts[digit] = await this.#build(some, below(at, digit), form)
     return await this.#save({ rows: undefined, parts }, at, rows, form)
   }
 
-  async #save(node: Node, at: string, inIt: readonly Weight[], form: Form): Promise<Part> {
+  async #save(node: Node, at: string, contents: readonly Weight[], form: Form): Promise<Part> {
     const block = Block.of(codecs.dagCbor, nodes.encode(node))
     await this.put(block)
     this.#read.set(textOf(block.cid.bytes), { node, at, weight: decodedBytes(block.bytes) })
-    const part = { cid: block.cid, ...sumOf(inIt) }
+    const part = { cid: block.cid, ...sumOf(contents) }
     if (form === 1) return part
     const summaries = (node.parts ?? []).map((one) => one?.summary ?? emptySummary)
     return { ...part, summary: summaries.reduce(mergeSummaries, summarize(node.rows ?? [])) }
@@ -308,7 +312,7 @@ export class Nodes {
 /** Memory that a block takes besides its bytes, mostly for its CID. */
 const blockOverheadBytes = 1024
 
-/** What a node takes in memory, nearly all of it for the CIDs in it. */
+/** Estimates the memory of a decoded node, nearly all of which is taken by its CIDs. */
 function decodedBytes(bytes: Uint8Array): number {
   return 10 * bytes.byteLength
 }
@@ -322,21 +326,29 @@ interface Weighed extends Change, Weight {
   row: Row
 }
 
-/** Rows never change, and few of a node do: the others are not encoded and hashed again. */
-const known = new WeakMap<Row, Weighed>()
+/**
+ * Caches the size and name hash of rows, so that unchanged ones are not encoded and hashed again. The values omit the
+ * row, since a reference to it would delay freeing its memory.
+ */
+const measures = new WeakMap<Row, Pick<Weighed, 'name' | 'digits' | 'weight'>>()
 
 function weighed([name, row]: [string, Row]): Weighed {
-  const before = known.get(row)
-  if (before?.name === name) return before
-  const now = { name, row, digits: digitsOf(name), weight: rowBytes.encode([name, row]).byteLength, count: 1 }
-  known.set(row, now)
-  return now
+  let measure = measures.get(row)
+  if (measure?.name !== name) {
+    measure = { name, digits: digitsOf(name), weight: weightOf(name, row) }
+    measures.set(row, measure)
+  }
+  return { name, digits: measure.digits, row, weight: measure.weight, count: 1 }
 }
 
-/** True for rows that are one node: whoever adds and removes names comes to the same. */
-function isTogether(rows: readonly Weight[]): boolean {
+function weightOf(name: string, row: Row): number {
+  return rowBytes.encode([name, row]).byteLength
+}
+
+/** True if the rows belong in one node. This depends only on the rows, so every machine builds the same tree. */
+function fitsOneNode(rows: readonly Weight[]): boolean {
   const { weight, count } = sumOf(rows)
-  return weight <= limits.folderNodeBytes || count <= 1
+  return weight <= mapLimits.nodeBytes || count <= 1
 }
 
 function sumOf(rows: readonly Weight[]): Weight {
@@ -352,7 +364,7 @@ function byDigit<T extends Pick<Change, 'digits'>>(changes: readonly T[], level:
   return Map.groupBy(changes, ({ digits }) => digitAt(digits, level))
 }
 
-/** Names in the order of the tree's nodes: to add neighbours together changes few of them. */
+/** Sorts names in the order of the tree's nodes, so that adding a batch of neighbors changes few nodes. */
 export function inTreeOrder(names: Iterable<string>): string[] {
   const hashed = Array.from(names, (name) => ({ name, hash: digitsOf(name).slice(0, 16) }))
   return hashed.sort((a, b) => compareTexts(a.hash, b.hash)).map(({ name }) => name)
@@ -366,15 +378,18 @@ function digitAt(digits: string, level: number): number {
   return Number.parseInt(digits[level]!, 16)
 }
 
-/** The digits that lead to a part of a node. */
+/** The hash prefix of a node's child. */
 export function below(at: string, digit: number): string {
   return at + digit.toString(16)
 }
 
-/** What others made may lead to one node in many ways, and would take for ever to read, or have one name twice. */
+/**
+ * Checks that a node's names are sorted and match its hash prefix. Otherwise a malicious tree could contain a name
+ * twice, or link one node so often that reading it would never finish.
+ */
 function requirePlace({ rows, parts }: Node, at: string): void {
   const isSound = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
-  const isAstray = ([name]: readonly [string, Row], index: number) =>
-    !digitsOf(name).startsWith(at) || (index > 0 && compareTexts(rows![index - 1]![0], name) >= 0)
-  if (!isSound || rows?.some(isAstray)) throw invalid('names at a wrong place')
+  const isMisplaced = ([name]: readonly [string, Row], index: number) =>
+    (at !== '' && !digitsOf(name).startsWith(at)) || (index > 0 && compareTexts(rows![index - 1]![0], name) >= 0)
+  if (!isSound || rows?.some(isMisplaced)) throw invalid('names at a wrong place')
 }

@@ -1,5 +1,5 @@
-// What a name had at an earlier time, and whether its history really says so. Versions may have been thinned, purged or
-// forgotten, and their times come from clocks that may have been wrong. Pure.
+// Determines the content of a name at an earlier time, and how reliable that answer is. Versions may have been thinned,
+// purged or expired, and their times come from clocks that may have been wrong. Pure.
 
 import { times } from '../../core/times.ts'
 import { emptyRow, entriesAt, isSameContent, isSuspect, keyOfDot } from './entries.ts'
@@ -11,14 +11,14 @@ import type { Entry, Row, Version } from './types.ts'
 export type Gap = 'thinned' | 'missing' | 'clock'
 
 export interface Past {
-  /** Undefined if the history does not say: the name must then stay as it is. */
+  /** Undefined if the history has no answer: the name must then stay as it is. */
   entries: readonly Entry[] | undefined
   gap?: Gap
 }
 
-export interface Asking {
+export interface PastQuery {
   nowMs: number
-  /** That of the state. */
+  /** The state's `forgottenMs`. */
   forgottenMs: number
   /** Versions that ended before this time may be gone. */
   completeSinceMs: number
@@ -26,7 +26,7 @@ export interface Asking {
   isNamed: boolean
 }
 
-export function pastAt(row: Row, atMs: number, asking: Asking): Past {
+export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
   if (row.past.length === 0 && row.live.every((entry) => entry.atMs <= atMs)) return { entries: row.live }
   const successors = new Map([...row.past, ...row.live].map((entry) => [keyOfDot(entry.dot), entry]))
   const standsAt = (entry: Entry): boolean =>
@@ -35,7 +35,7 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
     )
   const undated = row.past.find((one) => one.atMs <= atMs && endsTooEarly(one, successors, asking) && standsAt(one))
   const standing = entriesAt(row, atMs).filter(standsAt)
-  // A later write of a clock that was behind claims to have been there before the versions that it replaced.
+  // A write by a slow clock is dated earlier than the versions that it replaced.
   const isBackdated = (entry: Entry): boolean => standing.some((other) => laterOf(other, successors).includes(entry))
   const dated = standing.length > 1 ? standing.filter((entry) => !isBackdated(entry)) : standing
   if (undated && dated.every((entry) => entry.atMs < undated.atMs))
@@ -53,7 +53,9 @@ export function pastAt(row: Row, atMs: number, asking: Asking): Past {
   return { entries: row.live.length === 0 ? beforeLastChange(row) : undefined, gap: 'clock' }
 }
 
-/** What the last change replaced or deleted, by the order of the writes and not by their times. Empty if that is not kept. */
+/**
+ * The versions that the last change replaced or deleted, by the order of writes, not their times. Empty if not kept.
+ */
 export function beforeLastChange({ live, past }: Row): Version[] {
   const dotsOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ dot }) => keyOfDot(dot)))
   const [current, earlier] = [dotsOf(live), dotsOf(past)]
@@ -66,10 +68,11 @@ export function beforeLastChange({ live, past }: Row): Version[] {
 const listedStepMs = 1_000
 
 /**
- * Of contents that were in conflict, the one that a restore of that single file means: the version that was written at `atMs` or in
- * the second before, or else the one that had the file's name. An open conflict stays if the file has that content already.
+ * Chooses which of several conflicting contents a restore of that single file brings back: the version written at
+ * `atMs` or in the second before, or else the one that had the file's name. An unresolved conflict stays if the file
+ * already has that content.
  */
-export function meantAmong(
+export function chooseAmongConflicts(
   then: readonly Entry[],
   present: Row,
   { atMs, undo }: { atMs?: number | undefined; undo?: boolean | undefined },
@@ -90,7 +93,7 @@ function isVersion(entry: Entry): entry is Version {
   return 'untilMs' in entry
 }
 
-/** The writes that replaced an entry and each other, as far as they are kept. */
+/** The chain of entries that succeeded an entry, as far as they are kept. */
 function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] {
   const later = new Set<Entry>()
   for (let last: Entry | undefined = entry; last && isVersion(last) && last.by; ) {
@@ -101,11 +104,14 @@ function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] 
   return [...later]
 }
 
-/** True if the clock that ended it was behind the one that wrote it. The version then has the earliest possible end. */
+/**
+ * True if a version was ended by a machine whose clock was behind its writer's. Its end time was then raised to its
+ * own start, or to the expiry cutoff.
+ */
 function endsTooEarly(
   { atMs, untilMs, by }: Version,
   successors: ReadonlyMap<string, Entry>,
-  { forgottenMs }: Asking,
+  { forgottenMs }: PastQuery,
 ): boolean {
   if (!by || untilMs > Math.max(atMs, forgottenMs)) return false
   const next = successors.get(keyOfDot(by))

@@ -1,4 +1,5 @@
-// Reads, changes and searches rows by their paths, including rows that have only versions.
+// Reads, changes and searches the rows of a folder's map by their paths. A row holds everything known about one name,
+// so deleted paths that still have versions are found too.
 
 import { DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import { emptyRow } from './entries.ts'
@@ -32,7 +33,7 @@ export async function rowsAt(
   return found
 }
 
-/** The long names in these paths that have a row there already. */
+/** The long names (see `isLongName`) in these paths that the map already has at the same position. */
 export async function storedLongNames(
   nodes: Nodes,
   top: Directory | undefined,
@@ -44,7 +45,7 @@ export async function storedLongNames(
   return new Set((await rowsAt(nodes, top, new Set(ends))).keys().map((path) => path.split('/').at(-1)!))
 }
 
-/** The rows at and below a path, by what follows that path: nothing, or a slash and more names. */
+/** The rows at and below a path, keyed by their suffix: '' for the path itself, otherwise like '/a/b'. */
 export async function rowsWithin(nodes: Nodes, top: Directory | undefined, path: string): Promise<Map<string, Row>> {
   const first = (await rowsAt(nodes, top, [path])).get(path)
   const found = new Map(first && [['', first]])
@@ -82,8 +83,9 @@ function depthOf({ names }: Split, level: number): 'here' | 'deeper' {
 }
 
 /**
- * The rows of the nodes whose summaries pass a test, upper directories first; some come twice. The ends of `likely` are tried in
- * each directory before its rows are read, so a file whose directory was renamed is found without reading the other files.
+ * Yields the rows of the nodes whose summaries pass a test, breadth-first and possibly twice. The suffixes of the path
+ * `likely` are tried in each directory first, so a file whose directory was renamed is found without reading the other
+ * files.
  */
 export async function* searchRows(
   nodes: Nodes,

@@ -1,5 +1,5 @@
-// Changing a folder without a disk: somebody puts content at a path or takes away what is there, and the disks follow, as they do when
-// another machine has changed it. What was there becomes a version.
+// Writes or deletes paths of a folder directly, without a directory on a disk. Disks then apply the change as they
+// would another machine's. The replaced content becomes a version.
 
 import type { Edit, Item } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
@@ -10,11 +10,11 @@ import { editAndFollow } from './stranded.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, State } from './types.ts'
 
-/** What shall be at a path; undefined: nothing. */
+/** The new item for a path; undefined deletes the path. */
 export interface Put {
   names: readonly string[]
   item: Item | undefined
-  /** The tag of what is replaced, or null for nothing. Default: what is shown at the path. */
+  /** The tag of the version to replace, or null to replace nothing. Default: the visible item at the path. */
   before?: string | null | undefined
   /** Marks the item as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
@@ -31,11 +31,14 @@ export async function putState(
 }
 
 export interface PutOptions {
-  /** The puts edit the versions in `before`: they follow their renames, and replace nothing that this machine wrote since. */
+  /**
+   * Each put replaces exactly the version in its `before`, not what this machine has written since. If that version was
+   * renamed, the put moves to the new name.
+   */
   isExact?: boolean | undefined
 }
 
-/** The same, with the tags of what was put. */
+/** Like `putState`, but also returns the tags of the new entries. */
 export async function putTagged(
   deps: DirectoriesDeps,
   state: State,
@@ -57,7 +60,9 @@ export async function putTagged(
   return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
 }
 
-/** All that is in a directory, in the order of its names; undefined if the path leads to none. */
+/**
+ * Lists a directory by name, with conflict copies that have no row last. Undefined if the path has no rows below it.
+ */
 export async function listShown(
   nodes: Nodes,
   top: Directory | undefined,

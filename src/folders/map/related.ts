@@ -37,7 +37,7 @@ export class RelatedRows {
     this.#source = source
   }
 
-  /** What is shown under the names, for the rows of these names, and possibly under other names. */
+  /** The visible items that have these names or come from their rows. The result may contain other items too. */
   async shown(tree: Tree, names: Iterable<string>): Promise<Shown[]> {
     const [rows] = await this.#load([tree], names)
     return shownIn(rows!)
@@ -70,7 +70,9 @@ export class RelatedRows {
     yield pairByName(left!, right!)
   }
 
-  /** For each tree, the rows of one set of names that is closed in all of the trees, sorted by name. */
+  /**
+   * For each tree, the sorted rows of these names and, transitively, of all names that interact with them in any tree.
+   */
   async #load(trees: readonly (Tree | undefined)[], names: Iterable<string>): Promise<NamedRow[][]> {
     const sides = trees.map((): NamedRow[] => [])
     const hasConflicts = trees.some((tree) => tree?.odd)
@@ -101,7 +103,10 @@ export class RelatedRows {
     }
   }
 
-  /** A shortened name does not identify its row, so this is the one case that reads the whole directory. */
+  /**
+   * The names of the rows whose conflict copies may have truncated names. A truncated name does not identify its row,
+   * so this is the one case that reads the whole directory.
+   */
   async #longConflictsIn({ names }: Tree): Promise<readonly string[]> {
     const key = names.toString()
     const cached = this.#longConflicts.get(key)

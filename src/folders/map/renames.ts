@@ -18,10 +18,10 @@ export interface Rename {
   entry: Entry
 }
 
-/** What was written at a path without knowledge of its rename. */
+/** A write to a path by a machine that did not know that the path had been renamed. */
 export interface Stranded {
   path: string
-  /** The write that renamed the file or directory, unless it deleted it. */
+  /** The write that renamed the file or directory. It may turn out to be a deletion. */
   by: Dot
   atMs: number
   /** The version that was edited. Undefined for a directory, all of whose contents are stranded. */
@@ -60,7 +60,8 @@ export async function linkRenames(
     if (isFolder && row.live.length > 0) return row
     if (isFolder && isShown(row)) stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
     if (isFolder && versions.length === 0) {
-      // It existed through its contents alone, and needs a version to carry the link. A shorter one would show a wrong clock.
+      // The directory had no entry of its own, and needs a version to carry the link. A version that lasted less than 2
+      // ms would be taken as the sign of a wrong clock.
       const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
       return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
     }
@@ -72,7 +73,7 @@ export async function linkRenames(
       if (isOthers && !isFolder) stranded.push({ path, by: dot, atMs: nowMs, base: first })
       return row
     }
-    // Others may have the deletion already. Of two ends of one version, the later one is kept.
+    // Other machines may already have this as a deletion. A join keeps the later of two ends, so make this one later.
     const untilMs = isNew ? nowMs : Math.max(nowMs, first.untilMs + 1)
     const revived = { ...row, live: [...row.live, ...versions], past: row.past.filter((one) => !isEnded(one)) }
     return endEntries(revived, isEnded, dot, untilMs)
@@ -86,7 +87,9 @@ function entryOf({ live, past }: Row, dot: Dot): Entry | Version | undefined {
   return live.find((one) => isSameDot(one.dot, dot)) ?? past.find((one) => isSameDot(one.dot, dot))
 }
 
-/** What took a version's place in its row, also if the version was moved away in the same change, as editors do with backups. */
+/**
+ * The entry that replaced a version in its row, even if the same change renamed the version, as editors do for backups.
+ */
 export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry | undefined {
   if (!by) return undefined
   const isAtOnce = ({ dot, atMs }: Entry): boolean =>
@@ -97,7 +100,7 @@ export function successorOf(row: Row, { dot: own, by, untilMs }: Version): Entry
 /** Follows the edits of an entry within its row, to one that is live, deleted or renamed. */
 export function lastOf(row: Row, entry: Entry | Version): Entry | Version {
   let last = entry
-  // Others may claim a cycle.
+  // Bounded, because a row from another machine may contain a cycle.
   for (let left = row.past.length; left > 0 && 'by' in last && last.by; left--) {
     const next = entryOf(row, last.by)
     if (!next) break
@@ -131,7 +134,7 @@ export async function originsOf(
   return origins
 }
 
-/** A conflict copy that gets a row of its own is linked like a rename, but the file has kept its name. */
+/** True if the apparent rename only gave a conflict copy its own row, while the file kept its name. */
 function isConflictCopyOf(from: string, to: string, { isCopy }: Entry): boolean {
   return isCopy && posix.dirname(from) === posix.dirname(to) && mayBeCopyName(posix.basename(to))
 }

@@ -1,9 +1,9 @@
-// Going back: what a folder, or a part of it, had at a time becomes its present content. Nothing is lost by it: what is replaced
-// becomes a version as with any other edit. And the other way: versions that nobody shall have any more are purged.
+// Restores a folder, or a part of it, to its content at an earlier time, and purges versions. A restore loses nothing:
+// the replaced content becomes a version, as with any other edit.
 
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
-import { isWithin, pathOfVersion, type Stay, versionsAt } from '../bucket/past.ts'
+import { isWithin, pathOfVersion, type VersionPeriod, versionsAt } from '../bucket/past.ts'
 import { isCommit } from '../state/writers.ts'
 import { type DirectoriesDeps, DirectoryUpdate, type UpdateDeps } from './directories.ts'
 import {
@@ -18,7 +18,7 @@ import {
 } from './entries.ts'
 import { joinStates } from './join.ts'
 import { formerPath } from './lineage.ts'
-import { beforeLastChange, type Gap, meantAmong, type Past, pastAt } from './past.ts'
+import { beforeLastChange, chooseAmongConflicts, type Gap, type Past, pastAt } from './past.ts'
 import { changeRows, rowsAt, rowsWithin } from './paths.ts'
 import { type Evidence, verifiedEntriesAt, type Witness } from './tampering.ts'
 import { mayBeThinned } from './thinning.ts'
@@ -26,21 +26,23 @@ import { withBucket } from './trees.ts'
 import type { Difference, Directory, Dot, Entry, NamedRow, Row, State, Summary, Version } from './types.ts'
 
 export interface Restoring {
-  /** As the clocks of the machines that wrote said; undefined: before there was anything. */
+  /** The time to restore, by the writers' clocks. Undefined means before the first write. */
   atMs: number | undefined
   /** The content of a snapshot, to restore in place of what the versions say about `atMs`. */
   source?: Directory | undefined
-  /** Only what has been deleted since comes back: all that is there stays as it is. */
+  /** For files renamed since `source`: their entries in `source`, by their present paths. */
+  redirects?: ReadonlyMap<string, readonly Entry[]> | undefined
+  /** Restores only deleted files, and leaves existing ones as they are. */
   deletedOnly?: boolean | undefined
-  /** A named file gets what its last change replaced, if that is kept, whatever `atMs` says. */
+  /** For a single named file: reverts its last change, regardless of `atMs`, if the replaced version is kept. */
   undo?: boolean | undefined
-  /** Rows that contradict it get its entries. */
+  /** States that holders saw at `atMs`. They override the history of any row that contradicts them. */
   evidence?: Evidence | undefined
   /** The folder's retention period. */
   keepMs?: number | undefined
-  /** For a copy elsewhere: a name whose history does not cover the time is left out, instead of staying as it is. */
+  /** For restoring to another location: omits a name whose history does not cover `atMs`, instead of keeping it. */
   omitsUnknown?: boolean | undefined
-  /** Hears of each name that changes or has a gap. If it returns false, that name stays as it is. */
+  /** Called for each name that would change or whose history has a gap. Returning false leaves that name as it is. */
   allows?: ((step: RestoreStep) => boolean) | undefined
   nowMs: number
   writer: string
@@ -48,7 +50,7 @@ export interface Restoring {
 
 export interface RestoreStep {
   path: string
-  /** What is put there, and what is there now and goes. Both are empty where a gap prevents a change. */
+  /** The entries to add, and the live entries to end. Both are empty if a gap prevents a change. */
   coming: readonly Entry[]
   going: readonly Entry[]
   gap: Gap | undefined
@@ -59,10 +61,10 @@ export interface RestoreStep {
 
 export type RestoreOptions = Abortable & Omit<Restoring, 'atMs' | 'nowMs' | 'writer'>
 
-/** The path's directories; none: all of the folder. */
+/** The components of a path; empty for the whole folder. */
 export type Names = readonly string[]
 
-/** The state with the content of that time at a path, also from before its renames, and how many files and links that changes. */
+/** Restores a path, following its renames. Returns the new state and the number of changed files and links. */
 export async function restoreState(
   deps: DirectoriesDeps,
   state: State,
@@ -87,7 +89,7 @@ export async function restoreState(
       : completed(targetOf(row, history, { ...how, state, witness, isNamed: path === named }), history, kept, atMs)
     const isOneFile = entries && path === named && !deletedOnly
     const then = isOneFile
-      ? meantAmong(entries, row, source ? {} : how)
+      ? chooseAmongConflicts(entries, row, source ? {} : how)
       : (entries ?? (how.omitsUnknown ? [] : row.live))
     const [wanted, present] = [then, row.live].map((entries) => new Set(entries.map(({ item }) => contentKey(item))))
     const coming = then.filter(({ item }) => !present!.has(contentKey(item)))
@@ -98,7 +100,7 @@ export async function restoreState(
     const isFile = [...then, ...row.live].some(({ item }) => item.type !== 'folder')
     if (!allows({ path, coming, going, gap, isKnown: entries !== undefined, isFile }) || !isChange) return row
     changed += Math.max(...[coming, going].map((some) => some.filter(({ item }) => item.type !== 'folder').length))
-    // One write ends what is there and puts the other: that is a change, and no deletion.
+    // Use one dot to end the old entries and add the new one, so that the history shows a change and not a deletion.
     const dot = next()
     let restored = endEntries(row, isOver, dot, nowMs)
     for (const [at, { item, isCopy }] of coming.entries())
@@ -113,21 +115,25 @@ export async function restoreState(
     former.join('/') !== named
       ? await changeRenamed(updating, [state.top, snapshot?.top], [former.join('/'), named], restore)
       : source || snapshot
-        ? await changeBeside(
+        ? await changeAgainstSnapshot(
             updating,
             [state.top, source ?? snapshot?.top],
             names,
-            restore,
+            (row, path, seen) => (how.redirects?.has(path) ? row : restore(row, path, seen)),
             source ? () => false : mayDiffer,
           )
         : await changeBelow(updating, state.top, names, (row, path) => restore(row, path, row), mayDiffer)
+  if (how.redirects?.size) top = await changeRedirected(updating, top, { names, redirects: how.redirects }, restore)
   if (versioned?.size) top = await changeRows(updating, top, versioned.keys(), (path, row) => restore(row, path, row))
   if (count === (state.vector.get(writer) ?? 0)) return { state, changed }
   return { state: { ...state, vector: new Map(state.vector).set(writer, count), top }, changed }
 }
 
-/** `kept`: the version that S3 had at the time. It counts unless the row knows better, as after a deletion on a disk. */
-function completed(own: Past, { past }: Row, kept: Stay | undefined, atMs: number): Past {
+/**
+ * Completes a row's answer with `kept`, the version that S3 had at the time. The row wins if it has its own answer or
+ * shows that the version had ended, as after a deletion on a disk.
+ */
+function completed(own: Past, { past }: Row, kept: VersionPeriod | undefined, atMs: number): Past {
   if (kept && kept.untilMs <= atMs)
     return own.entries?.some(({ dot }) => isCommit(dot)) ? { entries: [kept.entry] } : own
   if (!kept || (!own.gap && own.entries?.length)) return own
@@ -135,7 +141,7 @@ function completed(own: Past, { past }: Row, kept: Stay | undefined, atMs: numbe
   return hadEnded ? own : { entries: [kept.entry] }
 }
 
-/** What a row is to have after a restore. `row` is where its file was at that time. */
+/** The entries that `present` should have after a restore. `row` is the row of the file's path at `how.atMs`. */
 function targetOf(
   present: Row,
   row: Row,
@@ -157,12 +163,12 @@ function targetOf(
   if (!witness) return past
   const verified = verifiedEntriesAt(row, atMs, witness)
   if (verified.length > 0) return { entries: verified }
-  // A snapshot shows what a purge has hidden, but not what was thinned or misdated after it was taken.
+  // A holder's state shows what a purge has hidden, but not what was thinned or misdated after it arrived.
   const isOpen = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
   return isOpen ? past : { entries: verified }
 }
 
-/** The state without versions of what is at a path, and how many there were. */
+/** Purges the versions at and below a path. Returns the new state and the number of purged versions. */
 export async function purgeState(
   deps: DirectoriesDeps,
   state: State,
@@ -188,11 +194,11 @@ export async function purgeState(
   }
   const bucket = await changeBelow({ ...updating, isBucketTree: true }, state.bucket, [], forgetDeleted, hasVersions)
   const isSame = purged === 0 && bucket === state.bucket
-  // Most versions that S3 has deleted are versions of files too.
+  // Take the maximum, not the sum: most versions that S3 has deleted are versions of files too.
   return { state: isSame ? state : withBucket({ ...state, top }, bucket), purged: Math.max(purged, deleted) }
 }
 
-/** Changes all rows at and below a path, but not in directories that cannot have any to change. */
+/** Applies `change` to all rows at and below a path, skipping subtrees whose summary fails `mayHave`. */
 async function changeBelow(
   deps: UpdateDeps,
   directory: Directory | undefined,
@@ -217,7 +223,19 @@ async function changeBelow(
   return await update.finish()
 }
 
-/** Changes the rows at and below a path, each with the row that stood for it under an earlier name. */
+/** Changes the redirected rows whose present paths are at or below `names`. */
+function changeRedirected(
+  deps: UpdateDeps,
+  top: Directory | undefined,
+  { names, redirects }: { names: Names; redirects: ReadonlyMap<string, readonly Entry[]> },
+  change: (row: Row, path: string, seen: Row) => Row,
+): Promise<Directory | undefined> {
+  const within = names.map((name) => `${name}/`).join('')
+  const paths = redirects.keys().filter((path) => `${path}/`.startsWith(within))
+  return changeRows(deps, top, paths, (path, row) => change(row, path, { ...emptyRow, live: redirects.get(path)! }))
+}
+
+/** Changes the rows at and below a renamed path, passing each its counterpart under the earlier path. */
 async function changeRenamed(
   deps: UpdateDeps,
   [top, snapshot]: [Directory | undefined, Directory | undefined],
@@ -240,7 +258,7 @@ async function changeRenamed(
 }
 
 /** The same as `changeBelow`, but also for all rows that differ from those of a snapshot, whatever times they claim. */
-async function changeBeside(
+async function changeAgainstSnapshot(
   deps: UpdateDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],
   names: Names,
@@ -252,10 +270,17 @@ async function changeBeside(
     return await changeBelow(deps, directory, names, (row, path) => change(row, path, row), mayHave, above)
   const update = new DirectoryUpdate(deps, directory)
   const others = names.slice(1)
-  for await (const rows of rowsBeside(deps, [directory, snapshot], names[0], mayHave)) {
+  for await (const rows of rowsAgainstSnapshot(deps, [directory, snapshot], names[0], mayHave)) {
     for (const [name, row = emptyRow, seen = emptyRow] of rows) {
       const own = others.length === 0 ? change(row, above + name, seen) : row
-      const below = await changeBeside(deps, [row.below, seen.below], others, change, mayHave, `${above}${name}/`)
+      const below = await changeAgainstSnapshot(
+        deps,
+        [row.below, seen.below],
+        others,
+        change,
+        mayHave,
+        `${above}${name}/`,
+      )
       if (own !== row || below !== row.below) update.set(name, row, { ...own, below })
     }
     await update.writeIfFull()
@@ -264,7 +289,7 @@ async function changeBeside(
 }
 
 /** The rows of one name, or else all that differ and all that may have changed; each name once. */
-async function* rowsBeside(
+async function* rowsAgainstSnapshot(
   { nodes }: DirectoriesDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],
   name: string | undefined,

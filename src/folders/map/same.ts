@@ -1,4 +1,4 @@
-// Whether two states have the same of a name: what their bytes would say, without making them. Pure.
+// Compares two rows field by field. The result equals a comparison of their encodings, without encoding them. Pure.
 import type { Item } from '../types.ts'
 import { isSameDot } from './entries.ts'
 import type { Directory, Dot, Entry, Purged, Row, Version } from './types.ts'

@@ -1,6 +1,6 @@
-// Under which names a directory's entries are shown: nearly always their own. Where several contents are at one name, a folder goes
-// first, then the lowest CID, and the others stand beside it under names made from machine and time. Every machine that knows the same
-// comes to the same names. Pure.
+// Decides the names under which a directory's entries are shown, nearly always their own. If one name has several
+// contents, a directory keeps the name, or else the lowest CID does. The others become conflict copies, named after
+// their machine and time. Machines with the same rows compute the same names. Pure.
 
 import { sha256Text } from '../../core/block.ts'
 import type { Item } from '../types.ts'
@@ -8,13 +8,16 @@ import { conflictName, mayBeShortened } from './conflict-names.ts'
 import { compareTexts, contentKey, isSameContent, keyOfDot, machineOf } from './entries.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
-/** What is shown under one name. */
+/** An item as users see it in a directory. */
 export interface Shown {
   name: string
-  /** The name by which the map knows it. */
+  /** The name of its row in the map. It differs from `name` for a conflict copy without a row of its own. */
   row: string
   item: Item
-  /** The writes that put it there: several if they had the same content. None for a folder that is there for what is in it. */
+  /**
+   * The item's writes: several if they had the same content, none for a directory that exists only through its
+   * contents.
+   */
   entries: readonly Entry[]
   below: Directory | undefined
   isCopy: boolean
@@ -36,7 +39,7 @@ export function shownIn(rows: Rows): Shown[] {
   return [...shown, ...copies]
 }
 
-/** What one name is shown as, where `isTaken` knows what the others are called. */
+/** The visible items of one row. `isTaken` reports the names that other rows use. */
 export function shownOf(row: readonly [name: string, row: Row], isTaken: (name: string) => boolean): Shown[] {
   const [first, ...copies] = candidatesOf(row)
   const own = new Set<string>()
@@ -44,7 +47,7 @@ export function shownOf(row: readonly [name: string, row: Row], isTaken: (name: 
   return first ? [first, ...copies] : []
 }
 
-/** True if there is something at this name, and not only versions of it. */
+/** True if the name currently exists, as opposed to having only earlier versions. */
 export function isShown(row: Row | undefined): boolean {
   return row !== undefined && (row.live.length > 0 || (row.below?.items ?? 0) > 0)
 }
@@ -72,7 +75,7 @@ export function candidatesOf([name, row]: NamedRow): Shown[] {
   const byContent = Map.groupBy(row.live, ({ item }) => contentKey(item))
   const { below } = row
   if (below && below.items > 0 && !byContent.has('')) byContent.set('', [])
-  // That of a folder is the empty text, and so the lowest.
+  // A directory's key is the empty string, so it sorts first.
   return [...byContent]
     .sort(([a], [b]) => compareTexts(a, b))
     .map(([key, entries], at) => {
@@ -103,7 +106,7 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   const nameWith = (more?: string): string => conflictName(row, machineOf(dot), atMs, more)
   const name = nameWith()
   if (!isTaken(name)) return name
-  // The CID says which one it is, should there be several of one machine and time.
+  // Part of the CID distinguishes copies with the same machine and time.
   const byContent = nameWith(contentKey(item).slice(0, 59).slice(-12))
   if (!isTaken(byContent)) return byContent
   // Long names may differ only in what is cut off.

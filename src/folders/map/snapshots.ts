@@ -36,26 +36,29 @@ export function joinSnapshots(one: State, other: State): Pick<State, 'snapshots'
   return setOf([...(other.snapshots ?? []), ...(one.snapshots ?? [])])
 }
 
-/** A new entry counts as a write, so a state that lacks it does not include this one, and cannot compact its blocks away. */
+/**
+ * Adds a snapshot or schedule and counts that as a write. A state without the entry then does not include this state,
+ * and so cannot drop the snapshot's blocks in a compaction.
+ */
 export function addSnapshotEntry(state: State, { writer }: Author, make: (dot: Dot) => SnapshotEntry): State {
   const count = (state.vector.get(writer) ?? 0) + 1
   const written = { ...state, vector: new Map(state.vector).set(writer, count) }
   return withEntries(written, [...(state.snapshots ?? []), make({ writer, count })])
 }
 
-/** The state itself if it has none of them. */
+/** Drops the snapshot entries with these IDs. Returns the same object if the state has none of them. */
 export function withoutEntries(state: State, removed: ReadonlySet<string>): State {
   const left = state.snapshots?.filter((entry) => !removed.has(idOf(entry)))
   return left && left.length < state.snapshots!.length ? withEntries(state, left) : state
 }
 
-/** For a walk over the map below the state `root` that leaves out its snapshots. */
+/** Wraps `linksOf` so that a walk from the state block `root` skips the snapshots. */
 export function currentLinksOf(root: CID, linksOf: (block: Block) => CID[]): (block: Block) => CID[] {
   return (block) =>
     block.cid.equals(root) ? trees.flatMap((tree) => decodeState(block.bytes)[tree]?.names ?? []) : linksOf(block)
 }
 
-/** Only the current content. Nodes without versions are not read, and stay shared with the folder. */
+/** Strips all versions from a tree. Nodes without versions are not read, and stay shared with the folder. */
 export async function withoutVersions(
   deps: UpdateDeps,
   directory: Directory | undefined,

@@ -1,9 +1,10 @@
-// Moves what was written under an old name, without knowledge of the rename, to the new name. The moves are ordinary edits, so
-// every release merges them, and two machines that make the same move add the same content.
-import { limits } from '../../core/limits.ts'
+// Moves stranded entries to their new name. An entry is stranded if a machine wrote it under the old name without
+// knowing of a rename. The moves are ordinary edits, so every version of potluck merges them, and two machines that
+// make the same move add the same content.
+import { folderLimits } from '../limits.ts'
 import type { Edit } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
-import { type Author, editState } from './edits.ts'
+import { type Author, editState, repeatsOf } from './edits.ts'
 import { hasSeen, isSameContent, isSameDot } from './entries.ts'
 import { includes, joinStates } from './join.ts'
 import type { Nodes } from './nodes.ts'
@@ -13,7 +14,7 @@ import { isShown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
 
-/** Undefined on a machine that must not change the folder by itself. */
+/** Supplies the author of the moves. Undefined on a machine that must not change the folder by itself. */
 export type Mover = (() => Author) | undefined
 
 /** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
@@ -26,14 +27,18 @@ interface Side {
   vector: Vector
 }
 
-/** `joinStates`, then the moves. Without a `mover` there are none. */
+/** Joins two states, then moves stranded entries if there is a `mover`. */
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
   if (!mover || includes(one, other)) return joined
-  return await followRenames(deps, joined, await strandedBetween(deps.nodes, one, other, joined), mover)
+  const { stranded, outdated } = await strandedBetween(deps.nodes, one, other, joined)
+  const moved = await followRenames(deps, joined, stranded, mover)
+  // Without `disk`, these deletions would also end what has just been moved into their entries' places.
+  const author = (): Author => ({ ...mover(), isMover: true, disk: { isFromDisk: () => false } })
+  return outdated.length === 0 ? moved : (await editState(deps, moved, outdated, author())).state
 }
 
-/** `editState`, then the moves. The tags are those from before the moves, since the disk has yet to make them. */
+/** Applies edits, then moves stranded entries. The tags are from before the moves, which the disk has yet to make. */
 export async function editAndFollow(
   deps: DirectoriesDeps,
   state: State,
@@ -44,9 +49,15 @@ export async function editAndFollow(
   return mover ? { ...edited, state: await followRenames(deps, edited.state, edited.stranded, mover) } : edited
 }
 
-/** What one of two states has renamed or deleted while the other wrote there. Their join no longer shows that. */
-async function strandedBetween(nodes: Nodes, one: State, other: State, joined: State): Promise<Stranded[]> {
+/** Finds the paths that one state renamed or deleted while the other wrote to them. Their join no longer shows that. */
+async function strandedBetween(
+  nodes: Nodes,
+  one: State,
+  other: State,
+  joined: State,
+): Promise<{ stranded: Stranded[]; outdated: Edit[] }> {
   const stranded: Stranded[] = []
+  const outdated: Edit[] = []
   const compare = async (above: string, [a, b, both]: (Directory | undefined)[]): Promise<void> => {
     // Nothing is stranded in a directory that the join has left empty.
     if (!a || !b || !both?.items) return
@@ -56,15 +67,32 @@ async function strandedBetween(nodes: Nodes, one: State, other: State, joined: S
         const [path, own, its] = [above + name, { row: left, vector: one.vector }, { row: right, vector: other.vector }]
         const found = strandedIn(path, own, its) ?? strandedIn(path, its, own)
         if (found) stranded.push(found)
+        for (const entry of [...outdatedIn(own, its), ...outdatedIn(its, own)])
+          outdated.push({ path, before: tagAt(path, entry), now: undefined })
         if (left.below && right.below)
           await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below])
       }
   }
   await compare('', [one.top, other.top, joined.top])
-  return stranded
+  return { stranded, outdated }
 }
 
 const isAmong = (entries: readonly Entry[], { dot }: Entry): boolean => entries.some((one) => isSameDot(one.dot, dot))
+
+/** The entries that repeat a version which the editor has changed meanwhile. They would be needless conflict copies. */
+function outdatedIn(renamer: Side, editor: Side): Entry[] {
+  const isEdited = (base: Entry): boolean => {
+    const version = editor.row.past.find(({ dot }) => isSameDot(dot, base.dot))
+    const last = version && lastOf(editor.row, version)
+    return (
+      last !== undefined &&
+      editor.row.live.includes(last) &&
+      !hasSeen(renamer.vector, last.dot) &&
+      !isSameContent(last.item, base.item)
+    )
+  }
+  return repeatsOf(renamer.row, isEdited).filter(({ dot }) => !hasSeen(editor.vector, dot))
+}
 
 function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undefined {
   const [last] = renamer.row.past
@@ -82,7 +110,7 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     // A machine that does not follow renames may have merged the two already.
     const departure = departureOf(renamer.row, renamer.row.live.length > 0 ? base : lastOf(renamer.row, base))
     if (!departure) continue
-    // Whoever knew of the rename has given the old name to another file.
+    // If the editor knew of the rename, its live entries are a different file that reuses the old name.
     const unaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
     const others = unaware.filter((entry) => !isAmong(renamer.row.live, entry))
     return { path, ...departure, base, entries: [lastOf(editor.row, successor), ...others] }
@@ -116,7 +144,7 @@ async function moveAll(
   const edits: Edit[] = []
   const [handled, filled] = [new Set<string>(), new Set<string>()]
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
-    if (handled.has(path) || to.split('/').length > limits.folderLevelsMax) return
+    if (handled.has(path) || to.split('/').length > folderLimits.levelsMax) return
     handled.add(path)
     for (const entry of entries) {
       const [tag, before] = [tagAt(path, entry), replaced && !filled.has(to) ? tagAt(to, replaced) : undefined]
@@ -126,14 +154,14 @@ async function moveAll(
       edits.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag } })
     }
   }
-  // A directory's own rename says more than that of one above it.
+  // A directory's own rename takes precedence over the rename of an ancestor.
   const deepestFirst = [...(await destinationsOf(nodes, state.top, left))].sort(
     ([a], [b]) => b.path.length - a.path.length,
   )
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
     // Two machines could move such entries back and forth for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
-    // For the user that was a deletion, and an edit wins over that.
+    // To the user, a move to the trash is a deletion, and a concurrent edit wins over a deletion.
     if (inTrash.test(to) && !inTrash.test(path)) continue
     if (base && asBackup.test(`/${to}`) && !asBackup.test(`/${path}`)) continue
     const { live, below } = rows.get(path)!

@@ -1,5 +1,5 @@
-// How a disk remembers what lies on it: a tag names the writes that put an item where it is shown, and the name by which the map
-// knows it. Pure.
+// A disk stores a tag for each item to remember which version it has. The tag lists the dots of the writes that created
+// the item, and the name of its row in the map. Pure.
 import { keyOfDot } from './entries.ts'
 import type { Shown } from './shown.ts'
 

@@ -1,5 +1,5 @@
-// Checks what a row says about a past time against a snapshot that a holder took then. Any writer can purge versions, forge
-// their times or claim to have seen them, but cannot change a snapshot. Pure.
+// Checks the history of one name (its row in the map) against the state that a holder saw at the time. Any writer can
+// purge versions, forge their times or claim to have seen them, but cannot change a state that a holder keeps. Pure.
 import { contentKey, entriesAt, hasSeen, isSameDot } from './entries.ts'
 import type { Entry, Row, State, Vector } from './types.ts'
 
@@ -11,14 +11,14 @@ export interface Evidence {
   completeMs: number
 }
 
-/** A row of the snapshot, and all that the snapshot has seen. */
+/** A row of the holder's state, with that state's version vector. */
 export interface Witness {
   row: Row
   vector: Vector
   completeMs: number
 }
 
-/** What was there at a time: the row's own answer, unless the snapshot contradicts it. */
+/** The entries that were live at a time according to `row`, or according to the holder's row if the two contradict. */
 export function verifiedEntriesAt(row: Row, atMs: number, { row: seen, vector, completeMs }: Witness): Entry[] {
   const [claimed, proven] = [entriesAt(row, atMs), entriesAt(seen, atMs)]
   const added = claimed.filter((entry) => !proven.some((other) => isSameEntry(entry, other)))

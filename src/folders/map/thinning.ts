@@ -1,26 +1,26 @@
-// Which versions of a file that changes very often are kept. Pure.
-// Whether a version marks a point in time depends on that version alone, so machines that have joined keep the same ones.
-import { limits } from '../../core/limits.ts'
+// Chooses which versions of a frequently changed file are kept. Whether a version was current at the start of a day,
+// hour or minute depends on that version alone, so all machines keep the same ones. Pure.
+import { mapLimits } from './limits.ts'
 import type { Dot, Entry, Version } from './types.ts'
 
 const minuteMs = 60_000
 
-/** Points in time whose versions are kept, in the order in which they get the room of a row. */
+/** The intervals at whose boundaries the current version is kept, in order of priority when a row is full. */
 const points = [
   { everyMs: 24 * 60 * minuteMs, most: 366 },
-  { everyMs: 60 * minuteMs, most: limits.folderVersionsMax },
+  { everyMs: 60 * minuteMs, most: mapLimits.versionsMax },
   { everyMs: minuteMs, most: 120 },
 ]
 
-/** Keeps the last versions, and those that were current at a full day, hour or minute. */
+/** Keeps the last versions and, within the limits, those that were current at the start of a day, hour or minute. */
 export function thinned(newestFirst: readonly Version[], live: readonly Entry[] = []): Version[] {
-  const kept = new Set(newestFirst.slice(0, limits.folderVersionsLast))
+  const kept = new Set(newestFirst.slice(0, mapLimits.versionsLast))
   if (kept.size === newestFirst.length) return [...kept]
   for (const version of lastWritten(newestFirst, live)) kept.add(version)
   for (const { everyMs, most } of points) {
     const marking = newestFirst.filter(({ atMs, untilMs }) => Math.ceil(atMs / everyMs) * everyMs < untilMs)
     for (const version of marking.slice(0, most))
-      if (kept.size < limits.folderVersionsLast + limits.folderVersionsMax) kept.add(version)
+      if (kept.size < mapLimits.versionsLast + mapLimits.versionsMax) kept.add(version)
   }
   return newestFirst.filter((version) => kept.has(version))
 }
@@ -44,17 +44,18 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
   const chainTo = (last: readonly Dot[]): Version[] => {
     const chain = new Set(last.flatMap(before))
     for (const { dot } of chain)
-      if (chain.size < limits.folderVersionsLast) for (const earlier of before(dot)) chain.add(earlier)
-    return [...chain].slice(0, limits.folderVersionsLast)
+      if (chain.size < mapLimits.versionsLast) for (const earlier of before(dot)) chain.add(earlier)
+    return [...chain].slice(0, mapLimits.versionsLast)
   }
-  // Nothing says which writer's deletion was the last. Older chains have been cut by thinning, so it is taken to end the longest.
+  // Deletions by different writers are unordered. Thinning has shortened older chains, so assume the longest is the
+  // latest.
   const deleted = [...new Set(deletions.map(({ writer }) => writer))]
     .map((writer) => chainTo([deletionBefore({ writer, count: Number.POSITIVE_INFINITY })!]))
     .reduce((a, b) => (b.length > a.length ? b : a), [])
-  return [...new Set([...chainTo(live.map(({ dot }) => dot)), ...deleted])].slice(0, limits.folderVersionsLast)
+  return [...new Set([...chainTo(live.map(({ dot }) => dot)), ...deleted])].slice(0, mapLimits.versionsLast)
 }
 
 /** False if every version that was current at this time is still listed, as far as thinning is concerned. */
 export function mayBeThinned(past: readonly Version[], atMs: number): boolean {
-  return past.filter(({ untilMs }) => untilMs > atMs).length >= limits.folderVersionsLast
+  return past.filter(({ untilMs }) => untilMs > atMs).length >= mapLimits.versionsLast
 }

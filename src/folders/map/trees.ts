@@ -1,4 +1,5 @@
-// A state has two trees of rows: the files, and what only S3 knows. Whatever keeps, fetches or expires rows must cover both.
+// A state has two trees of rows: the files, and the bucket tree with S3's own data. Code that keeps, fetches or expires
+// rows must cover both.
 import { CID } from 'multiformats/cid'
 import type { State } from './types.ts'
 

@@ -1,9 +1,8 @@
-// What a folder's map is made of, from one write of one file up to all that a machine knows. Shapes only; nothing here decides
-// or does anything.
+// The types of a folder's map, from a single write of one file up to a machine's whole state. This file has no logic.
 import type { CID } from 'multiformats/cid'
 import type { Item } from '../types.ts'
 
-/** Names one write: the machine's name with a random tail, and how many writes it had made by then. */
+/** Identifies one write: the writer ID (the machine's name with a random suffix), and that writer's count of writes. */
 export interface Dot {
   readonly writer: string
   readonly count: number
@@ -12,7 +11,7 @@ export interface Dot {
 /** The revision of the format in which a state and all blocks below it are written. */
 export type Form = 1 | 2 | 3 | 4
 
-/** A file may carry bytes that a later release defines. They are kept with the item and never interpreted. */
+/** A file may carry extra bytes, such as its S3 metadata. They are kept even where their meaning is unknown. */
 export type StoredItem = Item & { readonly extension?: Uint8Array }
 
 /** The dot of a purged version. */
@@ -24,9 +23,9 @@ export interface Purged extends Dot {
 export interface Entry {
   readonly dot: Dot
   readonly item: StoredItem
-  /** Wall time of the write. For people; it decides nothing that is kept. */
+  /** Wall time of the write, for the history. It does not decide which content wins a conflict. */
   readonly atMs: number
-  /** It lost its name to another version, and has been given one of its own. */
+  /** The entry is a conflict copy that has a row of its own. */
   readonly isCopy: boolean
 }
 
@@ -41,9 +40,9 @@ export interface Row {
   readonly live: readonly Entry[]
   /** Newest end first. */
   readonly past: readonly Version[]
-  /** Versions that nobody shall have any more. */
+  /** The dots of purged versions, which every machine must drop. */
   readonly purged: readonly Purged[]
-  /** What is in the directory of this name, now or before. */
+  /** The contents of the directory of this name, even if it has been deleted. */
   readonly below: Directory | undefined
 }
 
@@ -58,19 +57,21 @@ export type Summary = Pick<Directory, 'copies' | 'oldestMs' | 'latestMs'>
 /** By writer, how many of its writes a state has seen. */
 export type Vector = ReadonlyMap<string, number>
 
-/** A directory: its names, its UnixFS picture, and sums over all that is shown in it and below. */
+/**
+ * A directory: the root of its rows (`names`), its UnixFS root (`picture`), and totals over all visible items below it.
+ */
 export interface Directory {
   readonly names: CID
   readonly picture: CID
-  /** Bytes of all blocks of the picture, those that are in it several times counted each time. */
+  /** The size of the UnixFS DAG. A block that occurs several times is counted each time. */
   readonly pictureBytes: number
-  /** Files, links and folders; without the folders; their content. */
+  /** `items` counts files, links and directories; `files` omits directories; `bytes` is the size of the content. */
   readonly items: number
   readonly files: number
   readonly bytes: number
-  /** Of the files, those that lost their name to another version. */
+  /** How many of the files are conflict copies. */
   readonly copies: number
-  /** Names in this directory itself that are not shown as they are, or not everywhere. */
+  /** The number of conflict copies directly in this directory that have no row of their own. */
   readonly odd: number
   /** When the first version below ended; undefined if there is none. */
   readonly oldestMs: number | undefined
@@ -78,7 +79,7 @@ export interface Directory {
   readonly latestMs: number
 }
 
-/** Rows in the order of their names, or parts by the next digit of the names' hashes. */
+/** A node of a directory's tree: either rows sorted by name, or children by the next digit of the names' hashes. */
 export interface Node {
   readonly rows: readonly (readonly [name: string, row: Row])[] | undefined
   readonly parts: readonly (Part | undefined)[] | undefined
@@ -89,21 +90,21 @@ export interface Part {
   /** Bytes of the rows in it, and their number. */
   readonly weight: number
   readonly count: number
-  /** Present in form 2. */
+  /** Present from form 2 on. */
   readonly summary?: Summary
 }
 
-/** All that a folder's machines know, at one moment of one of them. */
+/** Everything that one machine knows about a folder at one moment. */
 export interface State {
   readonly form: Form
   readonly vector: Vector
-  /** Versions that ended before have been forgotten. */
+  /** Versions that ended before this time have expired. */
   readonly forgottenMs: number
-  /** Undefined: nothing has ever been in it. */
+  /** The root directory. Undefined if the folder has no rows. */
   readonly top: Directory | undefined
   /** Form 3; absent if there are none. */
   readonly snapshots?: readonly SnapshotEntry[]
-  /** Form 3: a second tree that no disk shows, with what only S3 knows. src/folders/bucket has its layout. */
+  /** Form 3: a second tree, which no disk shows, for S3's versions and settings. src/folders/bucket has its layout. */
   readonly bucket?: Directory
 }
 
@@ -115,7 +116,7 @@ export type Snapshot = {
   readonly label: string
   readonly atMs: number
   readonly top: Directory
-  /** Only of a named one: nobody can remove it before then. By the same clock as `atMs`. */
+  /** Named snapshots only: nobody can remove the snapshot before this time, by the same clock as `atMs`. */
   readonly lockedUntilMs?: number | undefined
 } & ({ readonly kind: 'named' | 'monthly' | 'yearly' } | { readonly kind: 'massChange'; readonly loss: Loss })
 

@@ -1,4 +1,5 @@
-// Finds the row of an object's key. A long segment is escaped when S3 creates it, and is a name of its own when it came from a disk.
+// Finds where a folder's map stores an S3 key. A key segment that is too long for an ordinary file name is stored
+// escaped if S3 created it, and verbatim if it came from a disk, so a key may have several possible paths.
 import { isName, longNamesIn } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { storedLongNames } from '../map/paths.ts'
@@ -6,7 +7,7 @@ import type { Directory } from '../map/types.ts'
 import { pathOfKey } from './keys.ts'
 import { objectIn, type Place, placeAt } from './rows.ts'
 
-/** A key has room for three long segments. A request may name more. */
+/** A valid key fits at most three long segments. The limit bounds the search for a request with an overlong key. */
 const longSegmentsMax = 3
 
 /** If several paths have the object, the escaped one wins. A write at the result never adds a long name to the map. */

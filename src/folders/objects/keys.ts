@@ -3,13 +3,13 @@
 import { isLongName, isName } from '../map/names.ts'
 
 const mark = '=s3='
-/** Begins a directory that holds the first part of a long segment. */
+/** The prefix of a directory name that holds a leading part of a long segment. */
 const longMark = '=s3+'
 const partBytes = 240
 /** The last name in the path of a key that ends in a slash. */
 export const markerName: string = mark
 
-/** `unescaped`: long segments that are names in the folder; see key-place.ts. */
+/** `unescaped`: long segments that the folder already stores verbatim; see key-place.ts. */
 export function pathOfKey(key: string, unescaped: readonly string[] = []): string[] {
   return key.split('/').flatMap((segment) => {
     const fits = isName(segment) && (!isLongName(segment) || unescaped.includes(segment))

@@ -3,7 +3,7 @@
 
 export interface ListQuery {
   prefix: string
-  /** Empty: none. */
+  /** Empty for no delimiter. */
   delimiter: string
   /** Only keys and common prefixes that sort after this. If it is a common prefix, nothing below it is listed. */
   after: string
@@ -16,10 +16,10 @@ interface Keyed {
   bytes: Buffer
 }
 
-/** The keys from some bytes on, in order. */
+/** Iterates in order over the keys that sort at or after `first`. */
 type Seek<T> = (first: Buffer) => Iterable<T>
 
-/** Gives keys, and common prefixes as text. `isInclusive`: the key `after` itself is given too. */
+/** Yields keys, and common prefixes as strings. `isInclusive`: the key `after` itself is yielded too. */
 export function* walkKeys<T extends Keyed>(
   seek: Seek<T>,
   { prefix, delimiter, after }: Omit<ListQuery, 'limit'>,
@@ -39,14 +39,14 @@ export function* walkKeys<T extends Keyed>(
       }
       const common = one.key.slice(0, at + delimiter.length)
       if (Buffer.from(common).compare(marker) > 0) yield common
-      // No UTF-8 has this byte.
+      // Seek past every key with this prefix: 0xff never occurs in UTF-8.
       first = Buffer.concat([Buffer.from(common), Buffer.of(0xff)])
       break
     }
   }
 }
 
-/** The keys of both, each once. */
+/** Merges two sorted sequences of keys, without duplicates. */
 export function* mergeKeys<T extends Keyed>(one: Iterable<T>, other: Iterable<T>): Generator<T> {
   const rest = other[Symbol.iterator]()
   try {

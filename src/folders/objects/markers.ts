@@ -1,5 +1,6 @@
-// Directory markers: empty objects whose key ends in a slash. One that is put through S3 is an empty file in its directory, which disks
-// and listings leave out. An empty directory that was made in another way implies one.
+// Directory markers: empty objects whose key ends in a slash. A marker that is put through S3 is stored as an empty
+// file in its directory, which disks and listings leave out. An empty directory that was created in another way implies
+// a marker.
 import { Block, codecs } from '../../core/block.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
@@ -12,17 +13,17 @@ import { markerName } from './keys.ts'
 
 const noContent = { cid: Block.of(codecs.raw, new Uint8Array()).cid, sizeBytes: 0, dagBytes: 0 }
 
-/** An object with content stays a visible file, whatever its key. */
+/** True for the empty file that stores a marker. An object with content stays a visible file, whatever its key. */
 export function isMarker(path: string, item: Item | undefined): boolean {
   return item?.type === 'file' && item.sizeBytes === 0 && path.endsWith(`/${markerName}`)
 }
 
-/** The same for an entry of the directory at `names`. */
+/** Like `isMarker`, for an entry of the directory at `names`. */
 export function isMarkerIn(names: readonly string[], { name, item }: { name: string; item: Item }): boolean {
   return name === markerName && isMarker([...names, name].join('/'), item)
 }
 
-/** The writes that made the row a directory, if that is empty. */
+/** The live directory entries of a row, if that directory is empty. */
 export function emptyDirectoryIn(row: Row | undefined): Entry[] {
   return !row || row.below?.items ? [] : row.live.filter(({ item }) => item.type === 'folder')
 }
@@ -35,8 +36,8 @@ export function impliedMarker(directory: Row | undefined, stored: Row = emptyRow
 }
 
 /**
- * Removes the directories that these puts have emptied, which would appear as markers that nobody has put. No single deletion of
- * a commit can tell whether it is the last one.
+ * Removes the directories that these puts have emptied, which would otherwise appear as markers that no client has
+ * put. It runs after the whole commit, because no single deletion knows whether it removes a directory's last file.
  */
 export async function withoutEmptied(
   deps: DirectoriesDeps,
@@ -51,7 +52,7 @@ export async function withoutEmptied(
   const shown = await deps.nodes.shownAtAll(state.top, [...above])
   const goneBelow = new Map<string, number>()
   const removals: Put[] = []
-  // A directory comes after those in it.
+  // Longest paths first, so that a directory is handled after its subdirectories.
   for (const [path, one] of [...shown].sort(([a], [b]) => b.length - a.length)) {
     const gone = goneBelow.get(path) ?? 0
     if (one.item.type !== 'folder' || (one.below?.items ?? 0) > gone) continue

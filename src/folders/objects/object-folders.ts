@@ -1,22 +1,22 @@
-// The folders of this machine that are used as buckets: the committer and the index of each, and the work that goes on behind them.
-// A folder that nobody uses so costs nothing here.
+// Manages the folders that this machine uses as buckets: the committer and the index of each, and their background
+// workers. Other folders cost nothing here.
 
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import type { PassedTime } from '../../content/pins/time/proven-time.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import type { NamedRoots } from '../../core/roots.ts'
 import { counted } from '../../core/units.ts'
-import type { PassedTime } from '../../content/pins/time/proven-time.ts'
-import type { AllFolders } from '../registry/all-folders.ts'
 import { bucketLimits } from '../bucket/limits.ts'
-import type { Asker, Span } from '../bucket/lock-rules.ts'
+import type { LockContext, Span } from '../bucket/lock-rules.ts'
 import { Committer, type CommitterDeps } from '../commits/committer.ts'
 import { commitTimes } from '../commits/limits.ts'
 import type { Register } from '../commits/register.ts'
-import { typedIdOf } from '../registry/namesakes.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import type { AllFolders } from '../registry/all-folders.ts'
+import { typedIdOf } from '../registry/namesakes.ts'
 import { clearIndex, indexRootPrefix, ObjectIndex } from './object-index.ts'
 
 export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'stopped' | 'requireCurrent'> {
@@ -27,7 +27,10 @@ export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'sto
   roots: NamedRoots
 }
 
-/** How soon an index follows a change, so that a listing has little to catch up on; and how often closed folders are looked for. */
+/**
+ * How soon an index follows a change, so that a listing has little to catch up on; and how often the indexes of closed
+ * folders are removed.
+ */
 const [indexMs, idleMs] = [2_000, 600_000]
 
 export class ObjectFolders implements AsyncDisposable {
@@ -73,7 +76,7 @@ export class ObjectFolders implements AsyncDisposable {
     return committer
   }
 
-  /** From its first use on, it follows the folder for as long as that is open here. */
+  /** Returns a folder's index. After its first use, the index is kept up to date while the folder is open here. */
   indexOf(folder: OpenFolder): ObjectIndex {
     const known = this.#indexes.get(folder)
     if (known) return known
@@ -90,8 +93,8 @@ export class ObjectFolders implements AsyncDisposable {
     return this.#deps.folders.all().filter((one) => this.#indexes.has(one) || ids.has(one.options.id))
   }
 
-  /** This machine at this moment, without the rights of an admin. */
-  asker(): Asker {
+  /** The context for Object Lock decisions: this machine's time and settings, without admin rights. */
+  lockContext(): LockContext {
     const { clock, passed, lockMaxMs } = this.#deps
     const hasPassed = ({ sinceMs, untilMs }: Span): boolean => {
       const doubtMs = Math.max(0, Math.min(untilMs - sinceMs, bucketLimits.clockDoubtMs))
@@ -106,7 +109,7 @@ export class ObjectFolders implements AsyncDisposable {
     }
   }
 
-  /** Settles commits whose writer has not. False if the folder has been removed. */
+  /** Takes over settling the commits that their writer has left unsettled. False if the folder has been removed. */
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
     if (name === undefined && folders.private.all().find((one) => one.id === id)?.access !== 'write') return true
@@ -120,7 +123,7 @@ export class ObjectFolders implements AsyncDisposable {
       if (folder.ids.includes(id)) this.#noteStaged(folder)
       return folder.ids.includes(id)
     } catch (error) {
-      // A private namesake is in the way, so another member has to settle them.
+      // A private folder of the same name prevents opening this one, so another member has to settle its commits.
       if (codeOf(error) === 'FOLDER_EXISTS') return true
       if (codeOf(error) === 'FOLDER_UNKNOWN') return false
       throw error
@@ -145,7 +148,7 @@ export class ObjectFolders implements AsyncDisposable {
     for (const folder of [...this.#unsettled]) {
       this.#unsettled.delete(folder)
       if (!folders.all().includes(folder) || folder.options.isPaused) continue
-      // After a failure, the members that keep the manifests ask for it again.
+      // No retry is needed here: the members that keep the manifests will request settling again.
       const isLeft = await this.committerOf(folder)
         .settle(signal)
         .catch((error: unknown) =>

@@ -1,5 +1,5 @@
-// The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It follows the state by
-// the differences from the state that it has indexed, and can be dropped and built again at any time.
+// The keys of a folder's objects in byte order. The map is ordered by hash, so listings read this table instead. It is
+// updated from the differences between the last indexed state and the current one, and can be rebuilt at any time.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -41,18 +41,18 @@ const entries = message(
   { refuse: (what) => new FoldersError('FOLDER_INVALID', `the index of a folder's objects has ${what}`) },
 )
 
-/** `live`: objects. `past`: keys that have earlier versions in the folder, and `versioned` in the bucket tree. */
+/** `live`: current objects. `past`: keys with versions in the file tree. `versioned`: keys with S3 versions. */
 export type Space = 'live' | 'past' | 'versioned'
 
 export interface Indexed {
   key: string
   bytes: Buffer
-  /** In `live`. */
+  /** Available only for keys in the `live` space. */
   object(): ObjectInfo
 }
 
 export const indexRootPrefix = 'object-index/'
-/** Absent from the indexes of earlier releases, which lack empty directories. */
+/** Marks the index format. An index without this table row is older, and lacks the markers of empty directories. */
 const revisionRow = 'revision/2'
 
 export class ObjectIndex {
@@ -60,7 +60,7 @@ export class ObjectIndex {
   readonly #table: Table
   readonly #turns = new Turns()
 
-  /** `table`: that of all indexes. */
+  /** `table` is shared by the indexes of all folders. */
   constructor(table: Table, folder: OpenFolder) {
     this.#folder = folder
     this.#table = prefixed(table, `${folder.options.id}/`)
@@ -74,14 +74,14 @@ export class ObjectIndex {
     return !this.#table.get(revisionRow) && this.#root('done') !== undefined
   }
 
-  /** Resolves once it has the state of the moment of the call, or a later one. */
+  /** Resolves once the index reflects the state at the time of the call, or a later one. */
   update(options: Abortable): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isOutdated) await clearIndex(this.#table, this.#folder.store.pins, this.#folder.options.id)
       try {
         await this.#follow(options)
       } catch (error) {
-        // Nobody repairs a state that has been superseded.
+        // Lost blocks of a superseded state are never repaired, so rebuild the index from scratch.
         if (codeOf(error) !== 'NOT_FOUND' && codeOf(error) !== 'CORRUPT') throw error
         await clearIndex(this.#table, this.#folder.store.pins, this.#folder.options.id)
         await this.#follow(options)
@@ -89,7 +89,7 @@ export class ObjectIndex {
     })
   }
 
-  /** The keys from these bytes on, in order. */
+  /** Iterates in order over the keys that sort at or after `first`. */
   *from(space: Space, first: Buffer): Generator<Indexed> {
     const sorted = (some: Indexed[]): Indexed[] =>
       some.filter(({ bytes }) => bytes.compare(first) >= 0).sort((a, b) => a.bytes.compare(b.bytes))
@@ -108,7 +108,8 @@ export class ObjectIndex {
     const { state, store } = this.#folder
     const keep = (name: 'next' | 'done', root: CID, more = {}): Promise<void> =>
       store.pins.keep(this.#rootName(name), root, { metadataOnly: true, ...more })
-    // An interrupted pass has written some rows of its state, which no other pair of states would correct.
+    // Finish an interrupted pass first. It has written some rows of its target state, which no other diff would
+    // correct.
     for (const target of [() => this.#root('next'), () => state.cid]) {
       const [done, next] = [this.#root('done'), target()]
       if (!next || done?.equals(next)) continue
@@ -155,7 +156,7 @@ export class ObjectIndex {
         if (came) yield putOf(came)
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
-        // Several paths can have a key with a long segment.
+        // A key with a long segment can correspond to several paths.
         const current = longNamesIn(key).length > 0 ? (await placeOfKey(this.#folder.state.nodes, top, key)).row : other
         const [row, object] = [rowOf(key), objectIn(key, current)]
         if (object) yield putOf(object)
@@ -185,7 +186,10 @@ function markerOf(names: readonly string[], directory: Row | undefined): ObjectI
   return key && key.length <= keyBytesMax ? objectIn(key, row) : undefined
 }
 
-/** `table`: the part of one folder. The roots go last, so that an interrupted removal is noticed and repeated. */
+/**
+ * Deletes one folder's index from its `table`. The `next` root is released last, so that an interrupted removal is
+ * noticed and repeated.
+ */
 export async function clearIndex(table: Table, roots: NamedRoots, id: string): Promise<void> {
   await roots.release([`${indexRootPrefix}${id}/done`], { kind: 'cache' })
   for (;;) {
@@ -196,7 +200,7 @@ export async function clearIndex(table: Table, roots: NamedRoots, id: string): P
   await roots.release([`${indexRootPrefix}${id}/next`], { kind: 'cache' })
 }
 
-/** A row's name has room for this much of a key. Longer keys that share it are sorted in memory. */
+/** A table key has room for this many bytes of an object key. Longer keys with the same start are sorted in memory. */
 const stemBytes = 630
 const [base64, ordered] = [
   'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_',

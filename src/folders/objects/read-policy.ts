@@ -1,4 +1,5 @@
-// Whether a bucket answers reads without a majority. It is a plain record, so that it can be changed on the last machine.
+// The setting for whether a bucket answers reads without a majority. Its record is not strict, so that it can be
+// changed even when only one machine is left.
 import type { Abortable } from '../../base/abort.ts'
 import type { RecordAccess } from '../registry/records.ts'
 

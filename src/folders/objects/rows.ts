@@ -1,5 +1,5 @@
-// What a row of a folder's map is as an object, and the puts that write one. A row can have a file and a directory at once, as the keys
-// `a` and `a/b` need. Conflict copies and links are no objects.
+// Presents a row of a folder's map as an S3 object, and builds the puts that write one. A row can have a file and a
+// directory at once, as the keys `a` and `a/b` need. Conflict copies and symbolic links are not objects.
 
 import type { CID } from 'multiformats/cid'
 import { sha256Text } from '../../core/block.ts'
@@ -23,7 +23,7 @@ export interface ObjectInfo {
   readonly writtenMs: number
   /** The file's modification time on disks. */
   readonly mtimeMs: number
-  /** What the writer attached; undefined for a file that came from a disk or another protocol. */
+  /** The object's S3 metadata; undefined for a file that came from a disk or another protocol. */
   readonly extension: Uint8Array | undefined
 }
 
@@ -39,7 +39,7 @@ export interface Place {
   readonly names: readonly string[]
   readonly directory: Directory | undefined
   readonly row: Row | undefined
-  /** The tag of the empty directory that implies this row, which the map does not have. */
+  /** Set if the row is not in the map but is an implied marker: the tag of the empty directory that implies it. */
   readonly impliedBy?: string
 }
 
@@ -75,7 +75,7 @@ export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | Del
   return latest ? [latest, ...past] : []
 }
 
-/** Without an item they delete the object. */
+/** The puts that write an object, or that delete it if `item` is undefined. */
 export async function putsFor(
   nodes: Nodes,
   { names, directory, row, impliedBy }: Place,
@@ -87,7 +87,7 @@ export async function putsFor(
   const stored = item?.type === 'file' && first ? { ...item, mode: modeAfter(first.item) } : item
   const put: Put = { names, item: stored, before: first ? tagOf(first) : null }
   if (item || others.length === 0) return item || objectIn(name, row) ? [put] : []
-  // The loser of a conflict would take over the name, and the object would still be there.
+  // Move conflict copies to their own rows first, or one would take over the name and the object would still exist.
   const losers = new Set(others.map(tagOf))
   const copies = (await nodes.related.shown(directory!, [name])).filter((shown) => losers.has(tagOf(shown)))
   const moves = copies.map((copy) => ({

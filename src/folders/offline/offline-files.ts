@@ -5,16 +5,16 @@ import { backOffMs } from '../../base/backoff.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { whileActive } from '../../base/worker.ts'
+import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs } from '../../core/block.ts'
 import type { Losses } from '../../core/ports.ts'
-import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { Selection } from '../disk/selection/selection.ts'
-import { noDisk } from '../open/idle-disks.ts'
 import { folderLimits } from '../limits.ts'
 import { wantedBetween } from '../map/differences.ts'
 import type { Directory } from '../map/types.ts'
-import type { OpenFolderOptions } from '../registry/open-options.ts'
+import { noDisk } from '../open/idle-disks.ts'
 import { parseSelection } from '../open/selection.ts'
+import type { OpenFolderOptions } from '../registry/open-options.ts'
 import type { StoreRoom } from '../space/headroom.ts'
 import type { SharedState, StateDeps } from '../state/state.ts'
 import type { DiskStatus, FolderDisk, SelectionKeeper } from '../types.ts'
@@ -34,7 +34,7 @@ interface Missing {
   sizeBytes: number
 }
 
-/** In the options of a folder without a directory, where no selection means no file. */
+/** Selects every file of a folder without a directory, where an absent selection means no files. */
 export const wholeFolder = '.'
 
 export class OfflineFiles implements FolderDisk {
@@ -48,7 +48,7 @@ export class OfflineFiles implements FolderDisk {
   /** Sizes by path. */
   readonly #missing = new Map<string, number>()
   #missingBytes = 0
-  /** Those that have not failed since the last retry. */
+  /** The missing paths that are to be fetched now: those that have not failed since the last retry. */
   readonly #due = new Set<string>()
   #retry = { attempts: 0, atMs: 0 }
   #fetchError: unknown
@@ -78,7 +78,7 @@ export class OfflineFiles implements FolderDisk {
     return { ...noDisk.status(), state, isWriting, missing, writeError: this.#writeError }
   }
 
-  /** Tries again what has failed. */
+  /** Retries the files that could not be fetched. */
   async scan(): Promise<void> {
     for (const path of this.#missing.keys()) this.#due.add(path)
     this.#wake()
@@ -127,7 +127,7 @@ export class OfflineFiles implements FolderDisk {
     await this.#followRenames()
     const selection = new Selection(this.#only)
     const before = this.#needsCheck ? undefined : this.#followed
-    // After a failure, all is checked again.
+    // Unset until the end, so that everything is checked again after a failure.
     this.#followed = undefined
     this.#needsCheck = false
     if (!before) for (const path of this.#missing.keys()) this.#setMissing(path, undefined)
@@ -170,7 +170,7 @@ export class OfflineFiles implements FolderDisk {
     const files = this.#nextBatch()
     using lease = store.lease('files for offline use')
     await using writer = store.writer(lease)
-    // Touching protects a block from a collection that began before its root was saved.
+    // `touch` protects a block from a garbage collection that began before the block's root was saved.
     const lackingBytes = async (cid: CID, sizeBytes: number): Promise<number> => {
       signal.throwIfAborted()
       if (store.isReference?.(cid) || !writer.touch(cid)) return Math.max(1, sizeBytes)

@@ -1,4 +1,5 @@
-// The roots that protect the selected files of a folder without a directory. A root in the map would keep their earlier versions too.
+// The garbage collection roots that protect the selected files of a folder without a directory. They are separate
+// lists, because a root that pointed into the map would keep the files' earlier versions too.
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
@@ -20,7 +21,7 @@ export const offlineState = (pins: Store['pins'], id: string): CID | undefined =
 export class OfflineRoots {
   readonly #store: Store
   readonly #prefix: string
-  /** CIDs by path, as base64, which takes a fraction of the memory. */
+  /** CIDs by path. As base64 they take a fraction of the memory of CID objects. */
   readonly #lists = Array.from({ length: offlineLimits.lists }, () => new Map<string, string>())
   readonly #changed = new Set(this.#lists.keys())
 
@@ -39,7 +40,7 @@ export class OfflineRoots {
     if (cid || this.#lists[at]!.delete(path)) this.#changed.add(at)
   }
 
-  /** Also keeps the map of `state`, with which the next one is compared. */
+  /** Stores the changed lists as roots. It also keeps the map of `state`, to compare the next state with. */
   async save(state: CID | undefined): Promise<void> {
     const { pins } = this.#store
     using lease = this.#store.lease('files for offline use')

@@ -32,11 +32,14 @@ export class Arrival {
 
   /** Called after each attempt to merge all announced states; `isExpected` if there are any. True if the wait is over. */
   afterRound({ hasState, isExpected }: { hasState: boolean; isExpected: boolean }): boolean {
-    if (hasState || (!isExpected && this.#waitedMs >= times.folderFirstStateMs)) this.complete()
+    if (hasState || (!isExpected && this.#waitedMs >= folderLimits.firstStateMs)) this.complete()
     return this.#isComplete
   }
 
-  /** Keeps a worker of the disk idle during a normal wait. After that it runs, finds no rules and pauses the folder. */
+  /**
+   * Delays a disk worker until the state arrives. After `arrivalMs` it runs anyway, finds no ignore rules and pauses
+   * the folder.
+   */
   delaying(worker: Worker): Worker {
     return {
       name: worker.name,
@@ -46,13 +49,13 @@ export class Arrival {
         worker.onWork?.(wake)
       },
       step: async (signal) => {
-        const delayMs = times.folderArrivalMs - this.#waitedMs
+        const delayMs = folderLimits.arrivalMs - this.#waitedMs
         return this.#isComplete || delayMs <= 0 ? await worker.step(signal) : { next: 'later', delayMs }
       },
     }
   }
 
-  /** The present machines that have shared a directory with entries, while their first head may still be on its way. */
+  /** The online machines that shared this folder from a non-empty directory, if their first head is still expected. */
   async awaited(
     { records, membership }: { records: FolderRecords; membership: Membership },
     name: string,
@@ -77,8 +80,8 @@ interface Listing {
 }
 
 /**
- * Existing files must not be compared with half a file list. Only the machine that shared the folder is waited for, and it waits
- * for nobody, so two machines never wait for each other.
+ * Waits until the machine that shared the folder has finished scanning, so that existing files are not compared with a
+ * partial file list. That machine never waits itself, which rules out a deadlock.
  */
 export async function untilListed(
   { records, membership, clock }: { records: FolderRecords; membership: Membership; clock: Clock },
@@ -87,14 +90,14 @@ export async function untilListed(
 ): Promise<void> {
   const unlessAborted = (): undefined => void signal.throwIfAborted()
   const { authors = [], origin } = (await records.get(folder.options.name, { signal }).catch(unlessAborted)) ?? {}
-  const isHere = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'alive'
-  // There is no head before the first files have been read, and none at all if they are ignored.
+  const isOnline = (peer: PeerId): boolean => membership.member(peer)?.liveness === 'alive'
+  // The sharing machine has no head until it has read its first files, and never has one if all are ignored.
   const untilMs = clock.monotonicMs() + (origin?.hasEntries ? folderLimits.firstHeadMs : 0)
   for (;;) {
     const gaps = await folder.mergeHeads(signal).catch(unlessAborted)
-    const isUnheard = folder.state.root === '' && clock.monotonicMs() < untilMs && authors.some(isHere)
+    const awaitsFirstHead = folder.state.root === '' && clock.monotonicMs() < untilMs && authors.some(isOnline)
     const isScanning = gaps?.scanning.some((peer) => authors.includes(peer))
-    if (authors.includes(folder.self) || !(isUnheard || isScanning)) return
+    if (authors.includes(folder.self) || !(awaitsFirstHead || isScanning)) return
     await sleep(clock, times.folderBusyMs, signal)
   }
 }

@@ -1,16 +1,15 @@
-// Fetching content of a folder from the machines that may have it. Many files are fetched in one session, which opens with the
-// first and closes when nothing has been asked for a while.
+// Fetches a folder's content from the machines that may have it. Requests share one session, which opens with the first and closes
+// after an idle period.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { Lanes } from '../../content/files/lanes.ts'
 import { type Block, codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerInfo } from '../../core/peer.ts'
 import type { BlockReader, BlockStore, DagOptions, Fetcher, FetchSession, Lease, Using } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
-import { Lanes } from '../../content/files/lanes.ts'
+import { folderLimits } from '../limits.ts'
 
-export interface BringingDeps {
+export interface ContentFetcherDeps {
   store: BlockStore & { readonly readable?: BlockStore }
   fetcher: Fetcher
   sources: () => PeerInfo[]
@@ -23,12 +22,12 @@ interface Open {
   users: number
 }
 
-export class Bringing implements BlockReader {
-  readonly #deps: BringingDeps
+export class ContentFetcher implements BlockReader {
+  readonly #deps: ContentFetcherDeps
   #open: Open | undefined
   #cancelClose: (() => void) | undefined
 
-  constructor(deps: BringingDeps) {
+  constructor(deps: ContentFetcherDeps) {
     this.#deps = deps
   }
 
@@ -46,25 +45,25 @@ export class Bringing implements BlockReader {
     })
   }
 
-  /** Undefined also for a block that has rotted, or whose file has changed. */
+  /** Reads a block locally. Undefined if it is missing, is corrupt, or refers to a file that has changed. */
   async #here(cid: CID, { signal }: Abortable): Promise<Block | undefined> {
     const { readable = this.#deps.store } = this.#deps.store
     if (!readable.has(cid)) return undefined
     return await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted())
   }
 
-  /** All blocks of it are in the store when it resolves. Throws what fetching throws. */
+  /** Fetches all blocks of the content into the store. Throws what fetching throws. */
   async bring(cid: CID, options: Abortable = {}): Promise<void> {
     await this.bringAll([cid], options)
   }
 
-  /** False for content of one block of which the store has a copy of its own. */
+  /** True if some blocks may need fetching. False only for a raw block that is stored as a copy, not as a reference. */
   mayLack(cid: CID): boolean {
     const { store } = this.#deps
     return cid.code !== codecs.raw || !store.has(cid) || store.isReference?.(cid) === true
   }
 
-  /** The same for many, which travel together: one that nobody has makes all of them fail. */
+  /** Fetches several contents in one batch, which fails if any is unavailable. */
   async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
     const cids = all.filter((cid) => this.mayLack(cid))
     if (cids.length > 0)
@@ -73,14 +72,14 @@ export class Bringing implements BlockReader {
       )
   }
 
-  /** The same, but what can be had comes whatever cannot. Throws after it has tried all. */
+  /** Like `bringAll`, but tries every content before it throws the first error. */
   async bringMost(cids: readonly CID[], { signal }: Abortable = {}): Promise<void> {
     try {
       return await this.bringAll(cids, { signal })
     } catch {
       signal?.throwIfAborted()
     }
-    await using lanes = new Lanes(limits.folderFetchesInFlight, { signal })
+    await using lanes = new Lanes(folderLimits.fetchesInFlight, { signal })
     let failure: unknown
     for (const cid of cids)
       await lanes.start(async () => {
@@ -101,14 +100,14 @@ export class Bringing implements BlockReader {
     try {
       return await work(open.session)
     } catch (error) {
-      // What ended the session ends all that it is asked for later.
+      // A failed session would fail all later requests too.
       if (this.#open === open) this.#open = undefined
       throw error
     } finally {
       open.users--
       if (this.#open !== open && open.users === 0) await end(open)
       else if (open.users === 0)
-        this.#cancelClose = this.#deps.clock.timer(times.folderSessionMs, () => void this.close())
+        this.#cancelClose = this.#deps.clock.timer(folderLimits.sessionMs, () => void this.close())
     }
   }
 

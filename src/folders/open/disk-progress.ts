@@ -1,9 +1,9 @@
-// How far a folder's directory has followed its state, and what it still has to do.
+// Tracks which state of a folder was last written to its directory, and lists the changes that remain to be written.
 
 import type { CID } from 'multiformats/cid'
 import type { Breaks } from '../../base/breaks.ts'
 import { codeOf } from '../../base/errors.ts'
-import { limits } from '../../core/limits.ts'
+import { folderLimits } from '../limits.ts'
 import { wantedAfterEdits } from '../map/differences.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { State } from '../map/types.ts'
@@ -19,14 +19,16 @@ interface Deps {
 }
 
 export class DiskProgress {
-  /** The state that the disk is being brought to. */
+  /** The state that is being applied to the disk. */
   target: CID | undefined
   readonly #deps: Deps
   /**
-   * Paths that were edited on the disk, or written to it, since it had all of a state: that state does not know what lies there. Not durable, and so a
-   * disk that was not done when the last process ended is compared with everything.
+   * Paths that were edited since the disk last matched a state, which therefore no longer describes them. The set is not
+   * durable, so a disk that was behind when the last process ended gets a full comparison.
    */
   readonly #edited = new Set<string>()
+  /** Paths that an unfinished pass has listed. It may have written them, so they too may differ from that state. */
+  readonly #listed = new Set<string>()
   #isUnsure: boolean
 
   constructor(deps: Deps) {
@@ -36,23 +38,25 @@ export class DiskProgress {
 
   changes({ cid, top }: { cid: CID | undefined; top: State['top'] }, options: ChangesOptions): Changes {
     this.target = cid
-    const isAll = this.#isUnsure || this.#edited.size >= limits.folderSuspectsMost || options.isAll === true
+    const hasOverflowed = Math.max(this.#edited.size, this.#listed.size) >= folderLimits.changedPathsMax
+    const isAll = this.#isUnsure || hasOverflowed || options.isAll === true
     return { root: cid?.toString() ?? '', isAll, wanted: this.#wanted(top, { ...options, isAll }) }
   }
 
-  /** Of very many it is enough to know that: everything is compared then. */
+  /** Records a locally edited path. Beyond `changedPathsMax` that is needless, because everything is compared. */
   noteEdited(path: string): void {
-    if (this.#edited.size < limits.folderSuspectsMost) this.#edited.add(path)
+    if (this.#edited.size < folderLimits.changedPathsMax) this.#edited.add(path)
   }
 
-  /** The disk has all of the state `root`. */
+  /** Records that the state `root` has been completely written to the disk. */
   async written(root: string, present: CID | undefined): Promise<void> {
     const { roots } = this.#deps
     const known = [present, roots.next].find((cid) => cid?.toString() === root)
     if (!known) return
     await roots.keepDone(known)
     this.#isUnsure = false
-    // What was edited meanwhile is in a later state.
+    if (known.equals(this.target)) this.#listed.clear()
+    // Edits made meanwhile belong to a later state.
     if (known === present) this.#edited.clear()
   }
 
@@ -60,15 +64,15 @@ export class DiskProgress {
     const { nodes, roots, breaks, topOf } = this.#deps
     const done = isAll ? undefined : roots.done
     try {
-      const pair = { before: done && (await topOf(done)), now: top, edited: isAll ? [] : [...this.#edited], enters }
+      const before = done && (await topOf(done))
+      const pair = { before, now: top, edited: isAll ? [] : this.#edited.union(this.#listed), enters }
       for await (const wanted of wantedAfterEdits(nodes, pair)) {
         await breaks.due({ signal })
-        // It may be there, and all the rest not.
-        this.noteEdited(wanted.path)
+        if (this.#listed.size < folderLimits.changedPathsMax) this.#listed.add(wanted.path)
         yield isMarker(wanted.path, wanted.item) ? { path: wanted.path, item: undefined, tag: undefined } : wanted
       }
     } catch (error) {
-      // Nobody repairs a state that has been superseded. The next pass does without it.
+      // Superseded states are not repaired, so the next pass makes a full comparison.
       if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#isUnsure = true
       throw error
     }

@@ -15,7 +15,7 @@ export const noDisk: FolderDisk = {
 /** Other machines show this reason too. */
 const pausedReason = "it was paused on request; 'potluck folder resume' continues it"
 
-/** The caller still owns `disk` and disposes of it. */
+/** Wraps a disk so that it has no workers and refuses scans. The caller still owns `disk` and disposes of it. */
 export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {
   const refuse = (): Promise<never> => Promise.reject(new FoldersError('FOLDER_PAUSED', why))
   return {

@@ -1,5 +1,5 @@
-// A folder that is open on this machine: its state, its disk, and what passes between this machine and the others. Each machine tells
-// the CID of its state in a record of its own; the others fetch what differs and join it with theirs.
+// A folder that is open on this machine: its state, its disk and its workers. Each machine publishes the CID of its state in a head
+// record; the others fetch the differences and merge them.
 
 import type { CID } from 'multiformats/cid'
 import type { FindingInfo } from '../../api/findings.ts'
@@ -16,33 +16,31 @@ import { CoreError } from '../../core/block.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { FetchOptions, FetchSession, Lease, Membership } from '../../core/ports.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import { Arrival, untilListed } from './arrival.ts'
 import { FoldersError } from '../errors.ts'
 import { GitRepairer } from '../git/repairer.ts'
 import { HeadPublisher } from '../heads/publisher.ts'
 import { HeadSubscriber, type MergeGaps } from '../heads/subscriber.ts'
-import { noDisk, pausedDisk } from './idle-disks.ts'
 import { folderLimits } from '../limits.ts'
 import type { State } from '../map/types.ts'
 import { OfflineFiles } from '../offline/offline-files.ts'
 import { dropOfflineRoots } from '../offline/roots.ts'
 import { keepsOf, type OpenFolderOptions } from '../registry/open-options.ts'
 import type { Head } from '../registry/records.ts'
-import type { ReplicationDeps } from '../replication/types.ts'
 import { FolderReplication } from '../replication/replication.ts'
-import { Retention, type RetentionDeps } from '../versions/retention.ts'
-import { selectionKeeper } from './selection-keeper.ts'
-
+import type { ReplicationDeps } from '../replication/types.ts'
 import { SnapshotParts } from '../snapshots/parts.ts'
 import type { SnapshotsDeps } from '../snapshots/types.ts'
-
 import type { Headroom } from '../space/headroom.ts'
-
-import { SharedState, type StateDeps } from '../state/state.ts'
 import { StateLookup } from '../state/lookup.ts'
+import type { StatePolicy } from '../state/policy.ts'
 import { keptState } from '../state/roots.ts'
-import type { DiskOptions, FolderDisk, FolderState } from '../types.ts'
+import { SharedState, type StateDeps } from '../state/state.ts'
 import { isDiskWriter, Writers } from '../state/writers.ts'
+import type { DiskOptions, FolderDisk, FolderState } from '../types.ts'
+import { Retention, type RetentionDeps } from '../versions/retention.ts'
+import { Arrival, untilListed } from './arrival.ts'
+import { noDisk, pausedDisk } from './idle-disks.ts'
+import { selectionKeeper } from './selection-keeper.ts'
 
 export type BeforeSnapshot = (folder: OpenFolder, signal: AbortSignal) => Promise<FindingInfo[]>
 
@@ -53,13 +51,13 @@ export interface OpenFolderDeps
     RetentionDeps,
     Pick<SnapshotsDeps, 'random'> {
   openDisk: (state: FolderState, options: DiskOptions) => Promise<FolderDisk>
-  /** What people call this machine now. */
+  /** This machine's current name. */
   machine: () => string
   /** What this machine may do with the folders; default: write. It does not change while they are open. */
   access?: 'write' | 'read' | 'none'
   headroom?: Headroom
   beforeSnapshot?: BeforeSnapshot | undefined
-  /** Called when the folder has another state, or its disk has stopped or gone on. */
+  /** Called when the folder's state changes, or its disk pauses or resumes. */
   onNews?: () => void
   random: Random
   clock: Clock
@@ -68,7 +66,7 @@ export interface OpenFolderDeps
 
 const revokedText = 'this machine no longer has access to it; its files and its later changes stay on this disk only'
 
-/** The ID under which a view keeps its state. */
+/** The ID under which a view, a folder opened temporarily for reading, keeps its state. */
 export const viewStateId = (id: string): string => `view-${id}`
 
 export class OpenFolder implements AsyncDisposable {
@@ -77,7 +75,7 @@ export class OpenFolder implements AsyncDisposable {
   /** The store through which the folder's blocks are read and written. */
   readonly store: OpenFolderDeps['store']
   readonly access: NonNullable<OpenFolderDeps['access']>
-  /** Without a directory it keeps the selected files in the store. */
+  /** For a folder without a local directory, this keeps the selected files in the store instead. */
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
@@ -85,9 +83,9 @@ export class OpenFolder implements AsyncDisposable {
   readonly replication: FolderReplication
   /** Snapshots and mass changes. */
   readonly kept: SnapshotParts
-  /** The members know the folder. Undefined while they have not been asked; in another cluster they do not. */
+  /** Whether the cluster has this folder's definition. Undefined until checked; false in another cluster. */
   isKnown: boolean | undefined
-  /** Of its state and records. Its directory becomes idle separately. */
+  /** Tracks whether the folder's state and records are idle. Its directory has a separate `Activity`. */
   readonly activity: Activity | undefined
   isClosed = false
   readonly #closeListeners = new Set<() => void>()
@@ -113,7 +111,6 @@ export class OpenFolder implements AsyncDisposable {
     this.arrival = parts.arrival
     this.writers = parts.writers
     this.retention = new Retention(deps, options)
-    this.state.keepMs = () => Math.min(options.keepMs, this.retention.keepMs)
     this.#heads = parts.heads
     this.#scope = parts.scope
     this.activity = deps.activities && this.#scope.use(deps.activities.members.dependent())
@@ -139,9 +136,11 @@ export class OpenFolder implements AsyncDisposable {
     const writers = before?.writers.reopened(options) ?? new Writers(deps, options)
     if (isNew) writers.confirm()
     const id = options.isView ? viewStateId(options.id) : options.id
+    const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
+    const policy = policyOf(() => folder, { ...options, mode })
     const state = await SharedState.open(
       { ...deps, sources, isSafe },
-      { ...options, id, writers, keeps: keepsOf(options) },
+      { ...options, id, writers, policy, keeps: keepsOf(options) },
     )
     scope.defer(() => state.close())
     const hasScanned = state.done !== undefined || state.state.vector.keys().some((one) => isDiskWriter(options, one))
@@ -151,10 +150,8 @@ export class OpenFolder implements AsyncDisposable {
       isNew ? undefined : untilListed(deps, folder!, how),
     )
     const { path, isPaused } = options
-    const mode = (deps.access ?? 'write') === 'write' ? options.mode : 'receive'
     const room = deps.headroom?.roomOf(options.id)
     const keeper = selectionKeeper(deps, state, options)
-    state.followsRenames = mode !== 'receive' && !options.isView
     const activity = deps.activities && scope.use(deps.activities.disks.dependent())
     const diskParts = { shared, keeper, room, activity, passed: deps.pins.passed }
     const opened =
@@ -182,7 +179,10 @@ export class OpenFolder implements AsyncDisposable {
     return isPrivateId(this.options.id)
   }
 
-  /** 0.2.0 forgets versions only while others say that it is as late as it believes. */
+  /**
+   * True if the head must be republished daily: the published one is wrong, or a member may run potluck 0.2.0, which
+   * expires versions only while the times in other machines' heads confirm its clock.
+   */
   get needsDailyHead(): boolean {
     return this.#subscriber.isOwnHeadWrong || this.#deps.pins.pool.upgrades.mayLackForm3
   }
@@ -195,7 +195,7 @@ export class OpenFolder implements AsyncDisposable {
     return this.#deps.membership.self
   }
 
-  /** What the other machines said last. */
+  /** The latest heads of the other machines. */
   get others(): Head[] {
     return othersOf(this.#deps.membership, this.#heads.values())
   }
@@ -209,7 +209,7 @@ export class OpenFolder implements AsyncDisposable {
     return [...this.#ids]
   }
 
-  /** Others have shared the same folder under these ids. */
+  /** Subscribes to further IDs under which the folder was shared. */
   follow(ids: readonly string[]): void {
     for (const id of ids) {
       if (this.#ids.has(id)) continue
@@ -219,13 +219,13 @@ export class OpenFolder implements AsyncDisposable {
       this.#scope.defer(
         this.#deps.records.onHead(id, (peer, head) => {
           this.activity?.note()
-          this.#subscriber.heard(peer, head)
+          this.#subscriber.recordHead(peer, head)
         }),
       )
       this.#scope.defer(
         this.#deps.records.onRetention(id, () => {
           this.activity?.note()
-          this.#subscriber.askSoon()
+          this.#subscriber.refreshSoon()
         }),
       )
     }
@@ -239,7 +239,7 @@ export class OpenFolder implements AsyncDisposable {
 
   /** Reads the other machines' heads and the retention period again. */
   refresh(signal: AbortSignal): Promise<void> {
-    return this.#subscriber.ask(signal)
+    return this.#subscriber.refresh(signal)
   }
 
   /** The cluster's records; those of a private folder are encrypted. */
@@ -247,7 +247,10 @@ export class OpenFolder implements AsyncDisposable {
     return this.#deps.records.access
   }
 
-  /** Merges the newest states that can be reached, unless a directory follows them anyway. Throws FOLDER_PAUSED if there is none. */
+  /**
+   * Merges the newest reachable states. Does nothing for a folder with a directory, whose workers merge them. Throws
+   * FOLDER_PAUSED if no state is reachable.
+   */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options
     if (isPaused || path !== undefined || this.access === 'none') return
@@ -257,22 +260,22 @@ export class OpenFolder implements AsyncDisposable {
     await this.#subscriber.catchUp(signal)
   }
 
-  /** Machines whose first files have not been heard of yet. */
-  async unheard(signal: AbortSignal): Promise<PeerId[]> {
+  /** Machines whose first file list has not arrived yet. */
+  async awaitedAuthors(signal: AbortSignal): Promise<PeerId[]> {
     return this.state.cid ? [] : await this.arrival.awaited(this.#deps, this.options.name, signal)
   }
 
-  /** Merges the newest states that can be reached, also beside a directory. */
+  /** Merges the newest reachable states, even if the folder has a directory. */
   mergeHeads(signal: AbortSignal): Promise<MergeGaps> {
     return this.#subscriber.catchUpFully(signal)
   }
 
-  /** Takes in the pending changes of its directory and its mounts, and returns those that a snapshot would lack. */
+  /** Records the pending changes of its directory and its mounts, and returns those that a snapshot would lack. */
   async beforeSnapshot(signal: AbortSignal): Promise<FindingInfo[]> {
     return (await this.#deps.beforeSnapshot?.(this, signal)) ?? []
   }
 
-  /** Merges what the others have published, and publishes it. False if this machine has no state in groups although others do. */
+  /** Merges the other machines' states and publishes the result. False if it has a state but none in the groups yet. */
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.mergeHeads(signal)
     if (!this.state.cid) return true
@@ -292,7 +295,7 @@ export class OpenFolder implements AsyncDisposable {
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is paused here; 'potluck folder resume' resumes it`)
   }
 
-  /** Gives the other machines a moment to learn of the present state. Never throws. */
+  /** Tries for a short time to publish the current head. Never throws. */
   publish(): Promise<void> {
     return this.#publisher.flush()
   }
@@ -302,7 +305,7 @@ export class OpenFolder implements AsyncDisposable {
     await this.#publisher.step(signal, { isUrgent: true })
   }
 
-  /** Calls back when it is closed, perhaps to be opened with other options. The returned function stops that. */
+  /** Calls `listener` when the folder closes, even if only to reopen with other options. The result unsubscribes. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener)
     return () => void this.#closeListeners.delete(listener)
@@ -315,7 +318,7 @@ export class OpenFolder implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  /** A machine that opens the folder right after it was shared must find its ignore rules. */
+  /** Publishes the ignore rules at once, for machines that open the folder right after it was shared. */
   async #publishRules(): Promise<void> {
     this.isKnown = true
     try {
@@ -327,7 +330,9 @@ export class OpenFolder implements AsyncDisposable {
     }
   }
 
-  /** The head reports the disk's status, which the publisher seldom polls. */
+  /**
+   * Wakes the publisher after each step of a disk worker: the head includes the disk's status, which is seldom polled.
+   */
   #reporting(worker: Worker): Worker {
     const report = (): void => this.#publisher.wake()
     return { ...worker, step: (signal) => worker.step(signal).finally(report) }
@@ -349,13 +354,26 @@ export class OpenFolder implements AsyncDisposable {
   }
 }
 
-/** On a machine that has left or was forgotten nobody counts, whatever it had. */
+/** The folder's parts are built on its state, so `folder` returns undefined until the state and the disk are open. */
+function policyOf(folder: () => OpenFolder | undefined, { mode, isView, keepMs }: OpenFolderOptions): StatePolicy {
+  return {
+    followsRenames: mode !== 'receive' && !isView,
+    mayUpgrade: () => folder()?.replication.mayUpgrade ?? false,
+    requireUpgraded: async (feature, options) => await folder()?.replication.upgrades.requireForm3(feature, options),
+    longNamesRefusal: async (options) => await folder()?.replication.upgrades.longNamesRefusal(options),
+    keepMs: () => Math.min(keepMs, folder()?.retention.keepMs ?? 0),
+    expiry: () => folder()?.replication.expiry,
+    admit: (other) => folder()?.kept.admit(other) ?? other,
+  }
+}
+
+/** The heads of the other current members, except those that have closed the folder. */
 function othersOf(membership: Membership, heads: Iterable<Head>): Head[] {
   const isMember = (peer: PeerId) => (membership.member(peer)?.state ?? 'left') !== 'left'
   return Array.from(heads).filter(({ peer, isClosed }) => peer !== membership.self && isMember(peer) && !isClosed)
 }
 
-/** Those that told these heads and can be asked. */
+/** The authors of these heads that may be reachable. */
 export function peersOf(membership: Membership, heads: Iterable<Head>): PeerInfo[] {
   const members = Array.from(heads).flatMap(({ peer }) => membership.member(peer) ?? [])
   return members

@@ -1,4 +1,5 @@
-// Tells a partial disk where its selected paths were renamed to, and stores the selection that follows them.
+// Makes a partial folder's selection follow renames: finds the new names of selected paths, and stores the new
+// selection.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader, Table } from '../../core/ports.ts'
 import { FoldersError } from '../errors.ts'
@@ -10,6 +11,7 @@ import { type OpenFolderOptions, sameLocalOptions } from '../registry/open-optio
 import { openRows, putOpenRow } from '../registry/open-rows.ts'
 import { readState, type SharedState } from '../state/state.ts'
 import type { SelectionKeeper } from '../types.ts'
+import { formsOf } from './selection.ts'
 
 /** `keep` also changes `options.only`. */
 export function selectionKeeper(
@@ -29,29 +31,44 @@ export function selectionKeeper(
   }
 }
 
-/** Each rename counts once, so a path that the user deselects afterwards stays deselected. */
+/**
+ * The new paths of the selected paths that were renamed after the state `since`. Earlier renames are not reported
+ * again, so a path that the user has deselected stays deselected.
+ */
 async function renamedSinceWritten(
   store: BlockReader,
   { nodes, state, roots, cid }: SharedState,
-  paths: readonly string[],
+  selected: readonly string[],
   since: CID | undefined = roots.done,
 ): Promise<string[]> {
   if (!since || since.equals(cid)) return []
   const written = await readState(store, since).catch(() => undefined)
   if (!written) return []
+  const paths = selected.flatMap(spellingsOf)
   const rows = await rowsAt(nodes, state.top, new Set(paths.flatMap(prefixesOf)))
   const departures = [...rows].flatMap(([path, row]) =>
     row.past
-      // A file that is there again was only renamed to a backup.
+      // If a file exists at the old path again, the rename only made a backup and is not followed.
       .filter(({ item, by }) => by && !hasSeen(written.vector, by) && (item.type === 'folder' || !isShown(row)))
       .flatMap((version) => departureOf(row, version) ?? [])
       .map((departure) => ({ path, ...departure })),
   )
   const moved = Map.groupBy(await destinationsOf(nodes, state.top, departures), ([{ path }]) => path)
-  return paths.flatMap((path) => {
+  const renamed = paths.flatMap((path) => {
     const nearest = prefixesOf(path).findLast((prefix) => moved.has(prefix))
     return nearest === undefined ? [] : moved.get(nearest)!.map(([, to]) => to.path + path.slice(nearest.length))
   })
+  return Array.from(Map.groupBy(renamed, (path) => path.normalize()).values(), ([first]) => first!)
+}
+
+/** The most Unicode spellings of a path that are tried. Each name with an accent doubles their number. */
+const spellingsMax = 16
+
+function spellingsOf(path: string): string[] {
+  const [first, ...rest] = path.split('/').map(formsOf)
+  const extend = (all: string[], forms: string[]): string[] =>
+    all.flatMap((above) => forms.map((name) => `${above}/${name}`)).slice(0, spellingsMax)
+  return [...new Set([...formsOf(path), ...rest.reduce(extend, first!)])]
 }
 
 function prefixesOf(path: string): string[] {

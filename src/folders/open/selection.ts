@@ -28,7 +28,7 @@ function parseSubpath(subpath: string): string {
   const names = subpath.split('/').filter((name) => name !== '' && name !== '.')
   if (names.includes('..')) throw refusal(`${shown} contains '..'; give a path from the top of the folder`)
   if (
-    names.length > limits.folderLevelsMax ||
+    names.length > folderLimits.levelsMax ||
     !names.every((name) => isName(name) && name.length <= limits.nameUnitsMax)
   )
     throw refusal(`${shown} cannot be a path in a folder`)
@@ -61,15 +61,20 @@ async function spellingOf(
   top: Directory | undefined,
   path: string,
 ): Promise<{ path: string; exists: boolean }> {
-  const names = path.split('/')
-  let directory = top
-  for (const [level, typed] of names.entries()) {
-    const forms = [...new Set([typed, typed.normalize('NFC'), typed.normalize('NFD')])]
-    const shown = await nodes.shownAtAll(directory, forms)
-    const name = forms.find((form) => shown.has(form))
-    if (name === undefined) return { path: names.join('/'), exists: false }
-    names[level] = name
-    directory = shown.get(name)!.below
+  const [typed, ...rest] = path.split('/')
+  const forms = formsOf(typed!)
+  const shown = await nodes.shownAtAll(top, forms)
+  const found: { path: string; exists: boolean }[] = []
+  // A directory can exist in several forms, each with other contents.
+  for (const name of forms.filter((form) => shown.has(form))) {
+    if (rest.length === 0) return { path: name, exists: true }
+    const below = await spellingOf(nodes, shown.get(name)!.below, rest.join('/'))
+    found.push({ ...below, path: `${name}/${below.path}` })
   }
-  return { path: names.join('/'), exists: true }
+  return found.find(({ exists }) => exists) ?? found[0] ?? { path, exists: false }
+}
+
+/** The usual Unicode forms of a name, beginning with the given one. A selection includes all of them. */
+export function formsOf(name: string): string[] {
+  return [...new Set([name, name.normalize('NFC'), name.normalize('NFD')])]
 }

@@ -1,19 +1,19 @@
-// How a folder that is open here is doing: whether all machines have the same, and if not who lacks what, and why.
+// The status of an open folder: whether all machines are in sync, and otherwise which machine lacks what, and why.
 import type { CID } from 'multiformats/cid'
 import type { Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { heldProblems, heldSummary } from './held-text.ts'
+import { folderLimits } from '../limits.ts'
 import type { Change } from '../map/changes.ts'
 import { wantedBetween } from '../map/differences.ts'
 import { changesIn, copiesIn } from '../map/history.ts'
 import { includes } from '../map/join.ts'
 import type { Directory } from '../map/types.ts'
-import type { OpenFolder } from './open-folder.ts'
 import type { Head } from '../registry/records.ts'
 import { readState } from '../state/state.ts'
 import type { DiskStatus, FolderMode, Problem } from '../types.ts'
+import { heldProblems, heldSummary } from './held-text.ts'
+import type { OpenFolder } from './open-folder.ts'
 
 export interface Behind {
   machine: string
@@ -29,17 +29,17 @@ export interface FolderStatus {
   name: string
   path: string | undefined
   mode: FolderMode
-  /** Of all that is in it now, as UnixFS; undefined while it is empty. */
+  /** The UnixFS root of the current files; undefined while the folder is empty. */
   cid: CID | undefined
   state: 'in step' | 'syncing' | 'paused' | 'conflicts'
   why: string | undefined
   files: number
   bytes: number
-  /** Of files that others have replaced, and that are kept here for a while. */
+  /** The size of files that other machines have replaced, which are kept here for a while. */
   extraBytes: number
-  /** Those that have it in a directory. */
+  /** The number of machines that have it in a directory. */
   machines: number
-  /** Those of them that have all of it, in their store too. */
+  /** The machines that are up to date and also have the whole folder in their store. */
   holders: PeerId[]
   behind: Behind[]
   problems: readonly Problem[]
@@ -65,7 +65,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     const one = await behindOf(folder, head, options)
     if (one) behind.push(one)
   }
-  const conflicts = await copiesIn(state.nodes, top, limits.folderConflictsShown)
+  const conflicts = await copiesIn(state.nodes, top, folderLimits.conflictsShown)
   const isCalm = behind.length === 0 && !on.pending && !on.deselecting
   const keepsAll = opened.path !== undefined && !opened.only && !opened.lean
   const isBehind = (machine: PeerId | undefined): boolean => behind.some(({ peer }) => peer === machine)
@@ -87,9 +87,11 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
       on.failure ??
       (folder.isKnown === false
         ? unknown
-        : on.pending
-          ? 'files that changed here are still being written or read'
-          : on.held && heldSummary(opened.name, on.held)),
+        : on.isDeleting
+          ? 'files were deleted here, which is shared once the deleting has stopped'
+          : on.pending
+            ? 'files that changed here are still being written or read'
+            : on.held && heldSummary(opened.name, on.held)),
     files: top?.files ?? 0,
     bytes: top?.bytes ?? 0,
     extraBytes: on.extraBytes,
@@ -102,7 +104,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     problems: [...on.problems, ...heldProblems(on.held)],
     checks: on,
     conflicts,
-    changes: await changesIn(state.nodes, top, { most: limits.folderChangesShown }),
+    changes: await changesIn(state.nodes, top, { most: folderLimits.changesShown }),
     replication: await folder.replication.status(options),
   }
 }
@@ -116,12 +118,17 @@ function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | un
     return files > 0 || on.isWriting
       ? { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
       : undefined
-  // People may have changed anything while no peer ran.
+  // Any file may have changed while the peer was stopped.
   if (on.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
-  // What is never written out is not missing: nothing at all, and what others send to a folder that only sends.
+  // Nothing needs writing if there is no state, or if the folder is send-only.
   const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root
   return files > 0 || !isWritten
-    ? { ...here, files, bytes, why: why ?? 'files are being written to its directory' }
+    ? {
+        ...here,
+        files,
+        bytes,
+        why: why ?? (on.state === 'paused' ? 'it is paused' : 'files are being written to its directory'),
+      }
     : undefined
 }
 
@@ -131,12 +138,12 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
   if (root.toString() === state.root || peer === folder.replication.pushes.author)
     return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
-  // Comparing would fetch its state.
+  // Comparing would fetch the other machine's state, which a paused or revoked folder must not do.
   if (folder.options.isPaused || folder.access === 'none') return undefined
   try {
-    state.told.requireSound(root)
+    state.remote.requireSound(root)
     const its = await readState(state.reader, root, options)
-    // Releases and clocks may differ in which earlier versions they keep.
+    // Compare writes, not CIDs: machines with different software or clocks may keep different earlier versions.
     const hasSameWrites = includes(its, state.state) && includes(state.state, its)
     if (hasSameWrites && files === 0) return undefined
     const lacks = await difference(state, its.top)

@@ -2,9 +2,9 @@
 // Where the disk can clone files, the store shares their bytes.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { codecs } from '../../core/block.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
 import type { Store } from '../../content/store/open.ts'
+import { codecs } from '../../core/block.ts'
 import { onlyIn } from '../map/contents.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Entry } from '../map/types.ts'
@@ -12,17 +12,17 @@ import type { Directory, Entry } from '../map/types.ts'
 export type CostStore = Pick<Store, 'get' | 'has' | 'sharesBytes' | 'isReference'>
 
 export interface Cost {
-  /** Of its files: the store has these bytes too, and they lie on the disk once. */
+  /** File content that the store shares with the user's files, so it takes space once. */
   sharedBytes: number
-  /** Of its files: they lie on the disk a second time. */
+  /** File content of which the store has a second copy. */
   copiedBytes: number
-  /** Of its files: the store only refers to the user's files, so an edit destroys these bytes. */
+  /** File content that the store only refers to, so an edit destroys it. */
   referencedBytes: number
-  /** What only earlier versions have. */
+  /** Content that only earlier versions have. */
   versionsBytes: number
 }
 
-/** Goes through all that is in a directory. Throws what the reader of the nodes throws. */
+/** Walks a directory recursively. Throws if a node cannot be read. */
 export async function costOf(
   { nodes, store }: { nodes: Nodes; store: CostStore },
   directory: Directory | undefined,
@@ -44,7 +44,10 @@ export async function costOf(
   return cost
 }
 
-/** What snapshots have here besides the files and versions at the same paths. One whose file list is not here counts as nothing. */
+/**
+ * The local bytes that snapshots use beyond the files and versions at the same paths. A snapshot whose file list is not
+ * stored here counts as 0.
+ */
 export async function snapshotBytes(
   { nodes, store }: { nodes: Nodes; store: CostStore },
   snapshots: readonly Directory[],
@@ -73,7 +76,7 @@ function kindOf(store: CostStore, cid: CID): keyof Cost {
   return store.sharesBytes(cid) ? 'sharedBytes' : 'copiedBytes'
 }
 
-/** Blocks with content that are here, but for those that have been counted. */
+/** The locally stored leaves of a file that have not been counted yet. */
 async function* blocksOf(
   store: CostStore,
   { item }: Entry,

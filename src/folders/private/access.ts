@@ -1,5 +1,5 @@
-// Who reads a private folder: granting and revoking access, and recovery keys. Each is a statement in the ledger, followed by the
-// keys that it calls for.
+// Grants and revokes access to a private folder, and adds recovery keys. Each change is recorded as a statement in the
+// ledger; then the folder's keys are distributed or rotated to match.
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
@@ -16,7 +16,7 @@ interface AccessDeps {
 export interface Reader {
   peer: PeerId
   access: 'write' | 'read'
-  /** It has printed a recovery key, or made or confirmed a kit. */
+  /** The machine has printed a recovery key, or created or confirmed a kit. */
   hasRecoveryKey: boolean
 }
 
@@ -52,7 +52,10 @@ export async function setAccess(
   return true
 }
 
-/** The states of a former writer are not merged any more, so some other writer must have published what it wrote until now. */
+/**
+ * Merges and publishes the writers' states before one loses write access, since a former writer's states are not
+ * merged.
+ */
 async function takeOverState(folder: PrivateFolder, name: string, signal: AbortSignal): Promise<void> {
   const open = await folder.folders.attach(name, signal)
   if (open.options.isPaused) return

@@ -3,6 +3,7 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { eachOf } from '../../base/parallel.ts'
+import type { Pool } from '../../content/pins/pool.ts'
 import { type Block, CoreError, keyOfBlock, requireKnownHash } from '../../core/block.ts'
 import type {
   BlockStore,
@@ -19,25 +20,24 @@ import type {
 import { sealedCid } from '../../core/sealed.ts'
 import { Arrivals, type Awaiting, type Listener } from '../../network/exchange/arrivals.ts'
 import { ExchangeError } from '../../network/exchange/errors.ts'
-import { type Exchange, forgetful } from '../../network/exchange/exchange.ts'
+import { discardingWriter, type Exchange } from '../../network/exchange/exchange.ts'
 import { fetchDags } from '../../network/exchange/fetch-dags.ts'
 import type { Session } from '../../network/exchange/fetch-session.ts'
-import { blockFromHere } from '../../network/exchange/local.ts'
-import { Tally } from '../../network/exchange/tally.ts'
-import type { Pool } from '../../content/pins/pool.ts'
+import { readLocalBlock } from '../../network/exchange/local.ts'
+import { FetchTally } from '../../network/exchange/tally.ts'
 import type { FolderSealing } from './folder-sealing.ts'
 import { privateLimits } from './limits.ts'
 
 interface FetcherDeps {
   exchange: Pick<Exchange, 'sessionInto'>
   sealing: FolderSealing
-  /** Has the ciphertext that this machine stores as a holder. */
+  /** The store with the ciphertext that this machine keeps as a holder. */
   held: BlockStore
   groups: Pool['groups']
   linksOf: LinksOf
 }
 
-export class OpeningFetcher implements Fetcher {
+export class DecryptingFetcher implements Fetcher {
   readonly #deps: FetcherDeps
 
   constructor(deps: FetcherDeps) {
@@ -45,25 +45,25 @@ export class OpeningFetcher implements Fetcher {
   }
 
   session(_root: CID, lease: Lease | undefined, options: FetchOptions = {}): FetchSession {
-    return new OpeningSession(this.#deps, lease, options)
+    return new DecryptingSession(this.#deps, lease, options)
   }
 }
 
 interface Wanted {
   cid: CID
-  /** Names that are tried if the present one turns out to be false. */
+  /** Further sealed names to try if the current one does not decrypt to this block. */
   others: CID[]
   fail: ((error: unknown) => void)[]
 }
 
-class OpeningSession implements FetchSession {
+class DecryptingSession implements FetchSession {
   readonly #deps: FetcherDeps
   readonly #store: BlockStore
   readonly #writer: BlockWriter
   readonly #inner: Session
   readonly #signal: AbortSignal | undefined
   readonly #arrivals = new Arrivals()
-  /** By the plaintext's multihash, and by the sealed block's that is awaited for it. */
+  /** Pending requests: `#wanted` by the plaintext's multihash, `#awaited` by that of the requested sealed block. */
   readonly #wanted = new Map<string, Wanted>()
   readonly #awaited = new Map<string, Wanted[]>()
   #unnamed: Wanted[] = []
@@ -75,11 +75,11 @@ class OpeningSession implements FetchSession {
     this.#deps = deps
     this.#signal = options.signal
     this.#store = sealing.store.readable
-    const writer = lease ? this.#store.writer(lease) : forgetful(this.#store)
+    const writer = lease ? this.#store.writer(lease) : discardingWriter(this.#store)
     this.#writer = { ...writer, flush: async (more) => void (await Promise.all([writer.flush(more), sealing.flush()])) }
     // The session waits for `put`, so a slow disk slows the network down.
     const opening: BlockWriter = {
-      ...forgetful(this.#store),
+      ...discardingWriter(this.#store),
       lend: (sizeBytes) => writer.lend?.(sizeBytes),
       put: (block) => this.#take(block),
       flush: () => this.#writer.flush(),
@@ -105,7 +105,7 @@ class OpeningSession implements FetchSession {
     const { signal, isKept, skipsLacking } = options
     requireKnownHash(cid)
     signal?.throwIfAborted()
-    const here = await blockFromHere({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
+    const here = await readLocalBlock({ store: this.#store, writer: this.#writer }, cid, signal, { isKept })
     if (here) return await work(here)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const onLacking = skipsLacking ? (): void => reject(unavailable(cid)) : undefined
@@ -113,7 +113,7 @@ class OpeningSession implements FetchSession {
     const begin = (block: Block): void => {
       if (isOver) return
       block.memory?.hold()
-      resolve(work(block).finally(() => block.memory?.letGo()))
+      resolve(work(block).finally(() => block.memory?.release()))
     }
     this.#want(cid, begin, { isKept, onLacking }, reject)
     await this.#inner.until(promise, signal).finally(() => {
@@ -131,7 +131,7 @@ class OpeningSession implements FetchSession {
     const fail = (error: unknown): void => void (options.skipsLacking || failed.abort(error))
     const want = (cid: CID, listener: Listener, how: Awaiting): void => this.#want(cid, listener, how, fail)
     const until = (promise: Promise<void>): Promise<void> => this.#inner.until(promise, signal)
-    const parts = { store: this.#store, writer: this.#writer, linksOf: this.#deps.linksOf, tally: new Tally() }
+    const parts = { store: this.#store, writer: this.#writer, linksOf: this.#deps.linksOf, tally: new FetchTally() }
     await fetchDags({ ...parts, want, until }, roots, options)
   }
 
@@ -151,7 +151,7 @@ class OpeningSession implements FetchSession {
     this.#naming ??= this.#nameAll()
   }
 
-  /** Wants come in bursts, and are looked up together. */
+  /** Looks up the sealed names of wanted blocks in batches, since requests come in bursts. */
   async #nameAll(): Promise<void> {
     await Promise.resolve()
     while (this.#unnamed.length > 0 && !this.#isClosed) {
@@ -174,7 +174,7 @@ class OpeningSession implements FetchSession {
       ),
       this.#signal,
     )
-    // A name under an earlier key may have been released.
+    // Of several names, try those that a member has first: a block sealed under an earlier key may have been released.
     const ambiguous = names.filter(({ length }) => length > 1).flat()
     const absent = new Set(ambiguous.length > 0 ? (await groups.probe(ambiguous, options)).absent : [])
     const local: Wanted[] = []
@@ -206,10 +206,10 @@ class OpeningSession implements FetchSession {
   async #deliver({ cid }: Wanted, sealed: Block): Promise<boolean> {
     const block = this.#deps.sealing.open(sealed, cid, this.#writer)
     if (!block) return false
-    using _held = { [Symbol.dispose]: () => block.memory?.letGo() }
+    using _held = { [Symbol.dispose]: () => block.memory?.release() }
     if (this.#arrivals.isKept(cid)) await this.#writer.put(block)
     this.#wanted.delete(keyOfBlock(cid))
-    this.#arrivals.tell(block)
+    this.#arrivals.deliver(block)
     return true
   }
 

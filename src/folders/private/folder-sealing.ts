@@ -1,17 +1,17 @@
 // Encrypts and decrypts the blocks of one private folder, and connects its plaintext CIDs with the sealed ones in its groups.
-// Every block that passes through here gets an alias, so that the store can make its ciphertext again.
+// Every such block gets an alias (sealed CID to stored plaintext), so that the store can recreate its ciphertext.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
 import { eachOf } from '../../base/parallel.ts'
+import type { Pool } from '../../content/pins/pool.ts'
+import type { Entry, Sealing } from '../../content/pins/sealing.ts'
+import type { Aliases } from '../../content/store/aliases.ts'
 import { Block, codecs, sha256, sha256Code } from '../../core/block.ts'
 import type { BlockWriter, Fetcher, Table } from '../../core/ports.ts'
 import { plainCid, sealedCid, sealingBytes } from '../../core/sealed.ts'
-import type { Pool } from '../../content/pins/pool.ts'
-import type { Entry, Sealing } from '../../content/pins/sealing.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
-import type { Aliases } from '../../content/store/aliases.ts'
 import { invalid } from '../errors.ts'
 import type { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
@@ -55,7 +55,7 @@ export class FolderSealing implements Sealing, Disposable {
         aliases.add(name, { hidden: store.hide(cid), keyId: key.id })
         sealed[at] = { cid: name, sizeBytes: plain.bytes.byteLength + sealingBytes, label: new Uint8Array(label) }
       } finally {
-        plain?.memory?.letGo()
+        plain?.memory?.release()
       }
     })
     await aliases.flush()
@@ -79,14 +79,17 @@ export class FolderSealing implements Sealing, Disposable {
     return this.index.namesOf(blocks, options)
   }
 
-  /** The plaintext of a verified sealed block, as `cid`; the caller lets go of its memory. Undefined if it is that of another block, or was made wrongly. */
+  /**
+   * Decrypts a verified sealed block; the caller releases the result's memory. Undefined if decryption fails or the
+   * plaintext does not match `cid`.
+   */
   open(sealed: Block, cid: CID, lender?: Pick<BlockWriter, 'lend'>): Block | undefined {
     const { keys, aliases, store } = this.#deps
     const key = keys.keyFor(this.#id, sealed.bytes)
     const opened = key?.open(sealed.bytes)
     if (!key || !opened || !plainCid(opened.digest, cid.code).equals(cid.toV1())) return undefined
     aliases.add(sealed.cid, { hidden: store.hide(plainCid(opened.digest)), keyId: key.id })
-    // Lent memory is aligned, and so can be written to disk directly.
+    // Memory from the store's writer is aligned, and so can be written to disk directly.
     const memory = cid.code === codecs.raw ? lender?.lend?.(opened.plain.byteLength) : undefined
     if (!memory) return Block.known(cid, opened.plain)
     memory.bytes.set(opened.plain)

@@ -5,11 +5,11 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
+import type { Store } from '../../content/store/open.ts'
 import { Block, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing, References } from '../../core/ports.ts'
 import { type NamedRoots, RootsView } from '../../core/roots.ts'
 import { hide, reveal, secretIn } from '../../core/sealed.ts'
-import type { Store } from '../../content/store/open.ts'
 
 class HiddenBlocks implements BlockStore {
   readonly hide: (cid: CID) => CID
@@ -72,7 +72,7 @@ class HiddenBlocks implements BlockStore {
     return isSealed(cid) ? this.#sealed : this.#store
   }
 
-  /** An error must not show the hidden name: it is passed on to other readers. */
+  /** Removes the hidden name from error messages, since they are passed on to other readers. */
   async #read<T>(cid: CID, read: (store: BlockStore, name: CID) => Promise<T>): Promise<T> {
     const name = this.hide(cid)
     try {
@@ -92,7 +92,7 @@ export class HiddenStore extends HiddenBlocks {
   readonly #store: Store
   readonly #secret: Uint8Array
 
-  /** `sealed`: the views of the store, and of what is readable, that make ciphertext. */
+  /** `sealed`: views of `store` and `store.readable` that derive ciphertext from stored plaintext. */
   constructor(store: Store, sealed: { store: BlockStore; readable: BlockStore }, secret: Uint8Array) {
     super(store, sealed.store, secret)
     const { pins, references } = store

@@ -1,5 +1,5 @@
-// The key of a recovery kit as people keep it: `potluckkit1-` and the secret with the kit's ID, then a dot and the addresses of
-// holders. Each part has a checksum, so the first can be typed alone. Pure.
+// The printed form of a recovery kit's key: `potluckkit1-` and the secret with the kit's ID, then a dot and the
+// addresses of holders. Each part has a checksum, so the first can be typed alone. Pure.
 import { base32 } from 'multiformats/bases/base32'
 import { sameBytes } from '../../base/bytes.ts'
 import { kitIdBytes } from '../../network/rights/kits.ts'
@@ -8,14 +8,14 @@ import { compactOf, groupsOf, hashOf, lettersOf, secretBytes } from './recovery-
 
 export interface KitKey {
   secret: Uint8Array
-  /** Names the statement that made the kit, so that a holder cannot pass off another cluster's ledger. */
+  /** Identifies the ledger statement that created the kit, so that a holder cannot substitute another ledger. */
   id: string
-  /** Each as `packAddress` gives it. */
+  /** The holders' addresses, each encoded by `packAddress`. */
   addresses: Uint8Array[]
 }
 
 const prefix = 'potluckkit1-'
-/** Base32 has no spare bits if a part is a multiple of this long, so every typing mistake changes a byte. */
+/** Parts are padded to a multiple of this size. Base32 then has no spare bits, so every typo changes a byte. */
 const groupBytes = 5
 export const addressBytesMax = 255
 const charactersMax = 4_000

@@ -3,18 +3,24 @@
 const hourMs = 3_600_000
 
 export const privateLimits = {
-  /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk. */
+  /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk's latency. */
   blocksAtOnce: 8,
-  /** How often names and aliases of deleted blocks are removed. It reads all of them. */
+  /** How often the sealed names and aliases of deleted blocks are removed. A sweep reads all of them. */
   sweepMs: 24 * hourMs,
-  /** An alias is added just before its plaintext is stored, so one without plaintext is looked at again after this long. */
+  /**
+   * An alias (a sealed CID's link to its plaintext block) is added just before that block is stored. An alias without
+   * plaintext is therefore rechecked after this long before it is removed.
+   */
   aliasGraceMs: 600_000,
-  /** How often a failed opening, or the notice of a forgotten reader, is tried again. */
+  /** The delay before retrying to open a private folder or to record that a reader was forgotten. */
   retryMs: 30_000,
-  /** How long a read-only machine waits for a writer to accept what only its own state has. */
+  /** How long a read-only machine waits for a writer to accept changes that only its own state has. */
   rejectedMs: 60_000,
-  /** A recovery gives up a holder that sends nothing for this long. The holder may be fetching blocks from others. */
+  /** A recovery abandons a holder that sends nothing for this long. The holder may be fetching blocks from others. */
   holderSilenceMs: 5 * 60_000,
-  /** Blocks that a holder looks for in a drill between two signs of life. At 100 seeks a second they take 20 s. */
+  /**
+   * Blocks that a holder checks in a recovery drill between two keep-alive frames. At 100 disk seeks a second they
+   * take 20 seconds.
+   */
   drillBlocks: 2_048,
 } as const

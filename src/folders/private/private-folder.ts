@@ -1,27 +1,28 @@
-// One private folder on a machine that has its keys. It is an ordinary set of folders with a single member, opened over parts
-// that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the vault.
+// One private folder on a machine that has its keys. It runs an ordinary `Folders` instance with a single folder, on
+// dependencies that hide and encrypt: its own view of the store, its own fetcher and records, and the pins of the
+// vault.
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { chore, runWorkers, type Worker } from '../../base/worker.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Store } from '../../content/store/open.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, LinksOf, Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import type { Exchange } from '../../network/exchange/exchange.ts'
-import type { Pins } from '../../content/pins/pins.ts'
-import type { Records } from '../../content/records/records.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { levelIn } from '../../network/rights/state.ts'
-import type { Store } from '../../content/store/open.ts'
 import type { DiskStore } from '../disk/storage.ts'
 import { FoldersError } from '../errors.ts'
+import type { Put } from '../map/put.ts'
 import { Folders } from '../registry/folders.ts'
 import type { FoldersDeps } from '../registry/folders-deps.ts'
-import type { Put } from '../map/put.ts'
+import { DecryptingFetcher } from './decrypting-fetcher.ts'
 import { FolderSealing } from './folder-sealing.ts'
 import { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
-import { OpeningFetcher } from './decrypting-fetcher.ts'
 import { PrivateRecords } from './private-records.ts'
 import { RejectedChanges } from './rejected-changes.ts'
 import { privateTable } from './tables.ts'
@@ -47,7 +48,7 @@ export interface PrivateFolderDeps
   > {
   store: Store
   sealed: { store: BlockStore; readable: BlockStore }
-  /** That of all folders. */
+  /** The table that all folders share. */
   table: Table
   exchange: Exchange
   records: Records
@@ -91,7 +92,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     const { pool } = pins
     const parts = { ...deps, store: this.store, aliases: store.aliases, pool, groups: pool.groups, fetcher: exchange }
     this.sealing = this.#scope.use(new FolderSealing({ ...parts, table: prefixed(table, 'names/') }, id))
-    this.fetcher = new OpeningFetcher({ ...parts, sealing: this.sealing, held: store })
+    this.fetcher = new DecryptingFetcher({ ...parts, sealing: this.sealing, held: store })
     this.records = new PrivateRecords(
       { ...deps, self: membership.self, table: prefixed(table, 'heads/') },
       { id, name },
@@ -135,13 +136,14 @@ export class PrivateFolder implements Space, AsyncDisposable {
       ...this.#deps,
       ...{ access, store, fetcher, records, table },
       pins: sealedPins(pins, this.sealing),
-      // Only members of earlier releases need the size of a whole state.
+      // Only members that run a potluck without groups need the size of a whole state.
       measure: async () => 0,
       requireContent: (puts, options) => this.#requireContent(puts, options),
       openDisk: (state, options) => openDisk({ store, table }, state, options),
     })
     this.#opened = { folders, access }
-    // It holds the groups within its capacity from now on, like any other member.
+    // After losing access, this machine stops being a preferred holder, and holds groups within its capacity like any
+    // other.
     if (access === 'none') pins.pool.resign(this.id, {}).catch(() => log.debug(`${this.id} still prefers this machine`))
   }
 
@@ -149,7 +151,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     return this.#scope.close()
   }
 
-  /** A write that began before the folder was made private has put its content into the plain store. */
+  /** Rejects a write that began before the folder was made private, and so has put its content into the plain store. */
   async #requireContent(puts: readonly Put[], options: Abortable): Promise<void> {
     const contents = puts.flatMap(({ item }) => (item && item.type !== 'folder' ? [item.cid] : []))
     const plain = contents.filter((cid) => this.#deps.store.has(cid) && !this.store.readable.has(cid))
@@ -166,7 +168,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
   }
 }
 
-/** Every member of the vault supports groups, and nothing is pinned there. */
+/** The pin functions are stubs: every member of the vault supports groups, so whole states are never pinned there. */
 function sealedPins(pins: Pins, sealing: FolderSealing): FoldersDeps['pins'] {
   const nothing = async (): Promise<false> => false
   return {

@@ -1,5 +1,6 @@
-// The private folders whose keys this machine has. It opens each as soon as the ledger gives it a key, and again when its access
-// changes. It also tidies the aliases that they share.
+// Manages the private folders whose keys this machine has. Each is opened as soon as the ledger supplies a key, and
+// reopened when the machine's access changes. Aliases, which map sealed CIDs to stored plaintext, are removed once that
+// plaintext is gone.
 import type { CID } from 'multiformats/cid'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -47,7 +48,7 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
     return folders
   }
 
-  /** Those that are open now, also after a revocation. */
+  /** The private folders that are open now, including those to which access has been revoked. */
   all(): PrivateFolder[] {
     return [...this.#open.values()]
   }
@@ -60,7 +61,7 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
       .some((id) => !this.#open.has(id) && levelIn(ledger.state, id, membership.self) !== 'none')
   }
 
-  /** Those that are open after the last change of the ledger has been applied. */
+  /** Applies the latest changes of the ledger, then returns the open private folders. */
   async current(): Promise<PrivateFolder[]> {
     const { ledger, keys, openVault } = this.deps
     if (ledger.state.folders.size === 0) return this.all()
@@ -81,7 +82,8 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
 
   async step(): Promise<StepResult> {
     const { ledger, membership, isForgotten } = this.deps
-    // Without roles a machine is forgotten outside the ledger, which alone decides who gets keys.
+    // Record forgotten readers in the ledger, which alone decides who gets keys. In a cluster without roles, forgetting
+    // a machine does not update the ledger.
     for (const { id: folder, access } of await this.current())
       for (const peer of access === 'write' && !isForgotten(membership.self) ? readersIn(ledger.state, folder) : [])
         await ledger.record(() =>

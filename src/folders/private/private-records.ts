@@ -1,18 +1,25 @@
-// The records of one private folder. They are kept in the vault with encrypted values, under keys that do not show its name, and
-// count only if a machine with the right to it has signed them. The newest head of each machine is remembered, so that a holder
-// cannot set a reader back by offering an older one.
+// The records of one private folder. They are kept in the vault with encrypted values, under keys that do not reveal
+// the folder's name, and count only if an authorized machine has signed them. The newest head of each machine is
+// remembered, so that a holder cannot roll a reader back by offering an older one.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Table } from '../../core/ports.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Table } from '../../core/ports.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { isAuthorIn, levelIn } from '../../network/rights/state.ts'
-import { decodeHead, encodeHead, FolderRecords, type Head, type HeadsOptions, type RecordAccess } from '../registry/records.ts'
+import {
+  decodeHead,
+  encodeHead,
+  FolderRecords,
+  type Head,
+  type HeadsOptions,
+  type RecordAccess,
+} from '../registry/records.ts'
 
 export interface PrivateRecordsDeps {
   records: Records
@@ -43,13 +50,13 @@ export class PrivateRecords extends FolderRecords {
 
   override async heads(id: string, options: HeadsOptions = {}): Promise<Head[]> {
     const { self, log } = this.#deps
-    // A newer head may be heard while the list is read.
+    // Take a copy, since a newer head may arrive while the list is read.
     const before = new Map(this.#newest)
     const listed = new Map((await super.heads(id, options)).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
     const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(before.get(peer))
     const own = this.#newest.get(self)
-    if (own && isSetBack(self) && this.#counts(self)) await this.tell(id, own, options)
+    if (own && isSetBack(self) && this.#counts(self)) await this.publishHead(id, own, options)
     const heads = [...this.#newest.values()].filter(({ peer }) => this.#counts(peer))
     return heads.map((head) => {
       if (head.peer === self || !isSetBack(head.peer)) return this.#authorized(head)
@@ -59,15 +66,16 @@ export class PrivateRecords extends FolderRecords {
   }
 
   override onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
-    const tell = (head: Head): void => listener(head.peer, this.#counts(head.peer) ? this.#authorized(head) : undefined)
+    const notify = (head: Head): void =>
+      listener(head.peer, this.#counts(head.peer) ? this.#authorized(head) : undefined)
     const stops = [
       super.onHead(id, (_peer, head) => {
         if (!head || sequenceOf(head) < sequenceOf(this.#newest.get(head.peer))) return
         this.#remember(head).catch(() => {})
-        tell(head)
+        notify(head)
       }),
       this.#deps.ledger.onChange(() => {
-        for (const head of this.#newest.values()) tell(head)
+        for (const head of this.#newest.values()) notify(head)
       }),
     ]
     return () => {
@@ -75,27 +83,27 @@ export class PrivateRecords extends FolderRecords {
     }
   }
 
-  override async tell(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
+  override async publishHead(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
     const last = this.#newest.get(head.peer)
-    // The clock keeps it growing after a home was restored from a backup.
+    // Using the clock keeps the sequence number increasing after a home directory was restored from a backup.
     const sequence = Math.max(sequenceOf(last) + 1, Math.round(this.#deps.clock.nowMs()))
-    const told = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
-    const replaced = await super.tell(id, told, options)
+    const published = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
+    const replaced = await super.publishHead(id, published, options)
     const highest = Math.max(0, ...replaced.map(sequenceOf))
-    // After a rollback with a wrong clock, readers would ignore it.
+    // After a rollback with a wrong clock the number can still be too low, and readers would ignore the head.
     if (highest > sequence) {
-      told.sequence = highest + 1
-      await super.tell(id, told, options)
+      published.sequence = highest + 1
+      await super.publishHead(id, published, options)
     }
-    await this.#remember(told)
+    await this.#remember(published)
     return replaced
   }
 
-  /** The head stays, since no other record says which states a writer has made. */
-  override async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
+  /** Marks the head as closed instead of removing it, since no other record says which states a writer has made. */
+  override async removeHead(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
     const last = this.#newest.get(peer)
     if (!last || levelIn(this.#deps.ledger.state, id, peer) === 'none') return
-    await this.tell(id, { ...last, keeps: 'nothing', trouble: closedText, isClosed: true }, options)
+    await this.publishHead(id, { ...last, keeps: 'nothing', trouble: closedText, isClosed: true }, options)
   }
 
   override async hasClosed(_id: string, peer: PeerId): Promise<boolean> {
@@ -103,8 +111,8 @@ export class PrivateRecords extends FolderRecords {
   }
 
   /**
-   * Anybody can write the record of a group, so its subject is no authorized state. This machine's own head is one, and a writer
-   * that has lost its state may find no other.
+   * Returns the state in this machine's own head, which may be the only one that a writer finds after losing its
+   * state. The states named by groups are not authorized, since any member can write a group's record.
    */
   override async kept(): Promise<CID[]> {
     const own = this.#newest.get(this.#deps.self)
@@ -112,7 +120,10 @@ export class PrivateRecords extends FolderRecords {
     return grouped ? [grouped] : []
   }
 
-  /** Groups are not signed, so whoever has had a key can encrypt a state for them. */
+  /**
+   * True if the writes of every past and present reader are accepted (`isAuthorIn`). Groups are not signed, so any
+   * machine that ever had a key can put a state into them.
+   */
   override get trustsGroups(): boolean {
     const { state } = this.#deps.ledger
     return (
@@ -142,7 +153,7 @@ export class PrivateRecords extends FolderRecords {
 
 const sequenceOf = (head: Head | undefined): number => head?.sequence ?? 0
 
-/** The vault's records as if this folder were the only one, and nothing encrypted. */
+/** A view of the vault's records that shows only this folder, and encrypts and decrypts values transparently. */
 function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; name: string }): RecordAccess {
   const { records, keys, ledger } = deps
   const [shown, stored] = [`folder/${name}`, `folder/${id}`]
@@ -150,7 +161,7 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
   const prefixOf = (prefix: string): string => (/^folder(-ended)?\/$/.test(prefix) ? prefix + id : prefix)
   const opened = <T extends Found>(found: T): T => {
     const siblings = found.siblings.flatMap((sibling) => {
-      // What a revoked writer has defined stays defined. Who may write a head is checked with the head.
+      // Accept former readers too, so that a revoked writer's definition stays valid. Heads are authorized separately.
       if (!ledger.state.folders.get(id)?.readers.has(sibling.author)) return []
       const value = sibling.value && keys.open(id, sibling.value)
       return sibling.value && !value ? [] : [{ ...sibling, value }]

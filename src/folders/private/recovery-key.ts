@@ -1,5 +1,5 @@
-// Recovery keys as people keep them: `potluckkey1-`, then base32 of a secret, the beginning of the folder's ID and a checksum. The
-// secret is the seed of an identity for which the readers seal the folder's keys. Pure.
+// The printed form of a recovery key: `potluckkey1-`, then base32 of a secret, a hash of the folder's ID and a
+// checksum. The secret is the seed of an identity for which the readers seal the folder's keys. Pure.
 import { base32 } from 'multiformats/bases/base32'
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
@@ -24,7 +24,7 @@ export function folderHashOf(id: string): Uint8Array {
   return hashOf('folder', Buffer.from(id)).subarray(0, folderBytes)
 }
 
-/** Signatures are deterministic, so a machine prints the same key each time without storing it. */
+/** Derives a folder's recovery key from a deterministic signature, so a machine can reprint it without storing it. */
 export function recoveryKeyOf(signer: Signer, id: string): RecoveryKey {
   const signature = signer.sign(Buffer.from(`potluck recovery key 1\n${id}`))
   return { secret: hashOf('secret', signature).subarray(0, secretBytes), folder: folderHashOf(id) }
@@ -44,7 +44,7 @@ export function groupsOf(bytes: Uint8Array): string {
   return base32.baseEncode(bytes).match(/.{8}/g)!.join('-')
 }
 
-/** In lower case, without spaces and dashes. Empty if it is too long. */
+/** Normalizes a typed key to lower case, without spaces and dashes. Returns '' if the input is too long. */
 export function compactOf(typed: string, lengthMax: number): string {
   return typed.length > lengthMax ? '' : typed.toLowerCase().replace(/[\s\p{Pd}\p{Cf}]/gu, '')
 }

@@ -1,5 +1,5 @@
-// A private folder's settings and heads, as holders send them to a recovery. It notes what the visitor's keys do not open, since
-// that means that the holders have something newer. Pure.
+// Collects the settings and heads of a private folder that holders send during a recovery. It also notes records that
+// the recovering machine cannot decrypt ("locked"), which means that the holders have newer data. Pure.
 
 import type { CID } from 'multiformats/cid'
 import { codecs } from '../../core/block.ts'
@@ -16,7 +16,7 @@ export class RecoveredRecords {
   hasLockedSettings = false
   isDefined = false
   isRemoved = false
-  /** Every state that a writer has published, also in a head that another holder knows to be replaced. */
+  /** Every state that a writer has published, even if another holder has a newer head of that writer. */
   readonly states: CID[] = []
   readonly #open: (sealed: Uint8Array) => Uint8Array | undefined
   readonly #digestIn: (label: Uint8Array) => Uint8Array | undefined
@@ -31,7 +31,7 @@ export class RecoveredRecords {
     this.#digestIn = (label) => ring.keyFor(id, label)?.digestIn(label)
   }
 
-  /** The states that holders have stored and no head names. `root` is undefined if the visitor's keys do not open it. */
+  /** The states that holders have stored and no head names. `root` is undefined if its hash cannot be decrypted. */
   get ungrouped(): { machine: string; root: CID | undefined }[] {
     return [...this.#ungrouped].flatMap(([peer, labels]) =>
       labels.map(this.#digestIn).map((digest) => ({
@@ -41,7 +41,7 @@ export class RecoveredRecords {
     )
   }
 
-  /** The newest of each writer. */
+  /** The newest head of each writer. */
   get heads(): Head[] {
     return [...this.#heads.values()]
   }

@@ -1,14 +1,15 @@
-// Sends a private folder's ciphertext to a visitor that has proven one of its recovery keys, or a kit. It needs no key itself, so a
-// storage machine can do it alone. Blocks that it lacks are fetched from other members, if any are left.
+// Sends a private folder's ciphertext to a visitor: a peer that has proven possession of a recovery key or kit. Serving
+// needs no folder key, so a storage machine can do it alone. Missing blocks are fetched from other members, if any are
+// left.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
 import { chunksOf } from '../../base/parallel.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found } from '../../content/records/types.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
 import { keyIdIn, labelBytes } from '../../core/sealed.ts'
-import type { Records } from '../../content/records/records.ts'
-import type { Found } from '../../content/records/types.ts'
 import { foldersOpenedBy, kitIdOf } from '../../network/rights/kits.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { isAuthorIn } from '../../network/rights/state.ts'
@@ -20,14 +21,23 @@ import { Ungrouped, type UngroupedDeps } from './ungrouped.ts'
 
 export interface RecoveryServerDeps extends Omit<UngroupedDeps, 'folders'> {
   folders: PrivateFolders | undefined
-  /** Of the clusters that this machine was in, the newest first. */
+  /** The ledgers of the clusters that this machine was in before, newest first. */
   formerLedgers: readonly Ledger[]
-  /** False outside the ledger's cluster. It then has no records and hears of no revocation, so it serves only locked data. */
+  /**
+   * False if this machine is not in the ledger's cluster. It then has no records and learns of no revocation, so it
+   * serves only locked data.
+   */
   isMember: boolean
-  /** A storage machine that gives no space, or leaves. It still serves what it has, but no drill may count on that. */
+  /**
+   * Set on a storage machine that is leaving or contributes no space. It still serves its blocks, but a drill must not
+   * count them.
+   */
   isLettingGo?: boolean
   records: Records
-  /** The setting `lock.rescue`. Only this machine's user can tell whether the owner or a thief has revoked a key. */
+  /**
+   * The setting `lock.rescue`: serve locked folders even to a revoked key. Only this machine's user can tell whether
+   * the owner or a thief has revoked it.
+   */
   rescues: boolean
 }
 
@@ -55,25 +65,25 @@ function send(channel: Channel, frame: RecoveryFrame): Promise<void> {
   return channel.write([varintBytes(bytes.byteLength), bytes])
 }
 
-/** `accept` is called once the visitor is known to be allowed. */
+/** Serves a visitor that has a folder's recovery key. `accept` is called once the visitor is authorized. */
 export async function serveRecovery(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const folderIn = ({ state }: Ledger) => state.folders.entries().find(([, { recovery }]) => recovery.has(channel.peer))
   const deps = servingBy(all, folderIn)
   const [id, folder] = folderIn(deps.ledger) ?? []
   if (!id || !folder || !servedBy(deps).includes(id)) return await send(channel, { kind: 'refused', isRevoked: false })
-  // The key of a lost machine stays valid: that is what it is for.
+  // Refuse the key of a revoked machine. The key of a lost machine stays valid, since it exists for that case.
   if (folder.readers.get(folder.recovery.get(channel.peer)!)?.level === 'none' && !rescuedBy(deps).includes(id))
     return await send(channel, { kind: 'refused', isRevoked: true })
   accept()
   await sendFolder(deps, channel, id)
 }
 
-/** The same for a kit, which asks for one folder or for a survey of all. */
+/** Like `serveRecovery`, for a visitor with a kit, which asks for one folder or for a survey of all. */
 export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept: () => void): Promise<void> {
   const options = { signal: channel.gone }
   const request = await new ByteReader((options) => channel.read(options)).frame(kitRequestBytesMax, options)
   const { kit: kitId, folder, isDrill } = kitRequests.decode(request ?? new Uint8Array(0))
-  // The ID decides, since another member can name the same key in a kit of its own, and revoke that.
+  // Match the kit's ID too: another member could name the same key in a kit of its own, and revoke that kit.
   const kitIn = ({ state }: Ledger) =>
     state.kits.entries().find(([id, { key }]) => key === channel.peer && kitIdOf(id) === kitId)?.[1]
   const deps = servingBy(all, kitIn)
@@ -104,13 +114,13 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
     if (deps.isLettingGo) for (const group of held.groups) group.isHeld = false
     await send(channel, { kind: 'holding', folder: id, hasLocks: lockedIn(deps).includes(id), ...held })
   }
-  // Labeling may have made a key.
+  // Computing the labels may have created a folder key, so send the statements that were added meanwhile.
   const known = new Set(statements)
   for (const one of ledger.all()) if (!known.has(one)) await send(channel, { kind: 'statement', statement: one.bytes })
   await send(channel, { kind: 'end', absent: 0 })
 }
 
-/** Adds the IDs of the keys to `sent`. */
+/** Sends the folder keys that are sealed for the visitor, and adds their IDs to `sent`. */
 async function sendKeys({ ledger }: RecoveryServerDeps, channel: Channel, id: string, sent: Set<string | undefined>) {
   for (const { content } of ledger.all()) {
     if (content.kind !== 'keys' || content.folder !== id) continue
@@ -134,7 +144,7 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
   await send(channel, { kind: 'folder', statement: share.bytes })
   await sendKeys(deps, channel, id, keyIds)
   const ungrouped = await sendRecords(deps, channel, id, options)
-  // Of a block that the visitor cannot open it gets the label, from which it learns that something is missing.
+  // Of a block that the visitor cannot decrypt, send only the label (its header), to show that something is missing.
   const sendBlock = (bytes: Uint8Array, isLast = false, lockedMs?: number): Promise<void> => {
     ungrouped?.noteSent(bytes)
     const sealed = keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes)
@@ -154,11 +164,13 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
     return await send(channel, { kind: 'end', absent })
   }
   await pool.readLocked(id, sendBlock, options)
-  // The visitor must not take this for all of the live folder.
+  // Report a missing block, so that the visitor does not mistake the locked data for the complete folder.
   await send(channel, { kind: 'end', absent: 1 })
 }
 
-/** Returns what this machine has beyond the heads; undefined if it serves only locked data. */
+/**
+ * Sends a folder's settings and heads. Returns this machine's ungrouped data; undefined if it serves only locked data.
+ */
 async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
   const { records, ledger, isMember, folders } = deps
   if (!isMember || !folders) return void (await send(channel, { ...noRecords, ungrouped: undefined }))
@@ -174,7 +186,7 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
     isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
     ungrouped: undefined,
   })
-  // A listing has the writers take their checkpoints.
+  // Listing the heads makes the writers take a checkpoint, which publishes their pushed edits.
   await records.list(`folder-head/${id}/`, options).catch(() => options.signal?.throwIfAborted())
   const heads: { peer: PeerId; sealed: Uint8Array }[] = []
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {

@@ -1,5 +1,5 @@
-// What a holder sends to whoever shows a recovery key: one stream of frames with a folder's ciphertext. That visitor asks for
-// nothing. One with a kit names the folder, or asks for a survey of all.
+// The wire format of a recovery: one stream of frames in which a holder sends a folder's ciphertext. A client with a
+// recovery key sends no request. A client with a kit first names a folder, or asks for a survey of all folders.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -17,7 +17,7 @@ export const kitService = '/potluck/kit/1'
 
 const folderId = text('folder', limits.folderWriterCharactersMax)
 export const kitRequestBytesMax = 1_024
-/** `isDrill`: the holder looks for the blocks on its disk. Releases up to 0.4.0 answer from their catalog. */
+/** `isDrill`: the holder checks that the blocks are on its disk. Up to potluck 0.4.0 it only consults its catalog. */
 export const kitRequests = message(
   row('request', { kit: text('ID', 16), folder: maybe(folderId), isDrill: maybe(flag) }),
   {
@@ -30,19 +30,19 @@ const sealedRecord = bytes('record', limits.recordValueBytesMax)
 const sealedRecords = list('list of records', sealedRecord, limits.recordSiblingsHeldMax)
 
 const frame = rows('frame', 'kind', {
-  /** The key is not one of a folder here, or the machine that printed it was revoked. */
+  /** The key belongs to no folder here, or the machine that printed it was revoked. */
   refused: { isRevoked: flag },
-  /** The statement that made the folder. */
+  /** The ledger statement that created the folder. */
   folder: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
   /** Keys, sealed for the recovery key. */
   envelope: { sealed: bytes('envelope', ledgerLimits.statementBytesMax) },
-  /** Its definition and settings, and the heads of its writers. Release 0.2.0 sends only the first two lists. */
+  /** The folder's definition and settings. Potluck 0.2.0 sends only the first two lists. */
   records: {
     definitions: sealedRecords,
     retentions: sealedRecords,
     reads: maybe(sealedRecords),
     isRemoved: flag,
-    /** The labels of the states that this holder has stored, and that no head names. It replaces that holder's earlier list. */
+    /** The labels (encrypted hashes) of the holder's states that no head names. Replaces that holder's earlier list. */
     ungrouped: maybe(
       row('states', {
         peer: peerId,
@@ -51,10 +51,16 @@ const frame = rows('frame', 'kind', {
     ),
   },
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
-  /** `isLast`: the last of its group, which is a state if the group has one. `lockedMs`: a locked state that arrived then. */
+  /**
+   * `isLast`: the last block of its group, which is the group's state if it has one. `lockedMs`: set if the block is a
+   * locked state, to the time of its arrival.
+   */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },
   end: { absent: count('number of blocks') },
-  /** A survey has the whole ledger, and then for each folder its records, its heads and this summary of its groups. */
+  /**
+   * A survey sends every statement of the ledger, and then for each folder its records, its heads and a `holding`
+   * frame.
+   */
   statement: { statement: bytes('statement', ledgerLimits.statementBytesMax) },
   holding: {
     folder: folderId,
@@ -65,7 +71,10 @@ const frame = rows('frame', 'kind', {
     ),
     keyIds: list('list of keys', text('key ID', 32), ledgerLimits.statementsMax),
     hasLocks: flag,
-    /** Some of its groups are in the trash; some list blocks that no machine had. Release 0.3.0 tells neither. */
+    /**
+     * `hasTrash`: some groups are in the trash. `hasGaps`: some groups name blocks that no machine had. Potluck 0.3.0
+     * sends neither.
+     */
     hasTrash: maybe(flag),
     hasGaps: maybe(flag),
   },

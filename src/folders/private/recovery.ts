@@ -1,9 +1,10 @@
-// Brings a private folder back from the streams of holders. Its blocks are decrypted into a private folder of this machine's own
-// cluster, with keys of its own, and the newest states that arrived completely are merged. Holders are not trusted: the visitor
-// knows the folder's ID, and everything else is authenticated by the folder's keys.
+// Recovers a private folder from the streams of holders. Its blocks are decrypted into a private folder of this
+// machine's own cluster, with new keys, and the newest states that arrived completely are merged. Holders are not
+// trusted: the recovery key or kit identifies the folder, and the folder's keys authenticate everything else.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
+import { StoreError } from '../../content/store/errors.ts'
 import { Block, codecs } from '../../core/block.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { keyIdIn, plainCid } from '../../core/sealed.ts'
@@ -11,8 +12,6 @@ import { lastDateMs } from '../../core/units.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import type { KeyRing } from '../../network/rights/keys.ts'
 import { decodeStatement, folderIdOf } from '../../network/rights/statement.ts'
-import { StoreError } from '../../content/store/errors.ts'
-import type { AllFolders } from '../registry/all-folders.ts'
 import { FoldersError, invalid } from '../errors.ts'
 import { emptyState, includes, joinStates } from '../map/join.ts'
 import { Nodes } from '../map/nodes.ts'
@@ -20,8 +19,9 @@ import { currentLinksOf } from '../map/snapshots.ts'
 import type { State } from '../map/types.ts'
 import { setReadPolicy } from '../objects/read-policy.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
-import { readState } from '../state/state.ts'
+import type { AllFolders } from '../registry/all-folders.ts'
 import { StateRoots } from '../state/roots.ts'
+import { readState } from '../state/state.ts'
 import type { PrivateFolder } from './private-folder.ts'
 import { folderHashOf, type RecoveryKey } from './recovery-key.ts'
 import { RecoveredRecords } from './recovery-records.ts'
@@ -35,7 +35,7 @@ export interface Source extends Abortable, Reporting {
   name: string
   ring: KeyRing
   records: RecoveredRecords
-  /** The IDs of keys whose blocks are no part of the folder. Only a visitor that has the ledger can tell. */
+  /** The IDs of keys whose blocks are not part of the folder. Known only if the recovery has the ledger. */
   rejected?: ReadonlySet<string>
   /** Takes the locked state that a holder had at this time, in place of the newest. */
   atMs?: number | undefined
@@ -45,13 +45,13 @@ export interface Source extends Abortable, Reporting {
 
 export interface Recovered {
   folder: OpenFolder
-  /** Blocks that a holder gave altered. */
+  /** The number of blocks from holders that failed authentication. */
   altered: number
-  /** The holders have blocks or settings that were encrypted with a key that the visitor lacks. */
+  /** The holders have blocks or settings that were encrypted with a key that this recovery lacks. */
   isLocked: boolean
   /** The machines whose last published state no holder could give. */
   behind: string[]
-  /** The files for which an earlier version stands in. */
+  /** The files whose current content is missing, and that were recovered in an earlier version. */
   substituted: string[]
 }
 
@@ -84,7 +84,7 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
   return { id, name, ring, records, holders: [(receive) => receive(next)] }
 }
 
-/** The open folder into which an earlier recovery has put this one. */
+/** The private folder at `path` that an earlier recovery of the folder `id` has created, if any. */
 export function recoveredAt(folders: AllFolders, id: string, path: string): PrivateFolder | undefined {
   return folders.private.all().find((one) => {
     const source = privateTable(folders.private.deps.table, one.id).get(sourceRow)
@@ -100,10 +100,10 @@ export function recoveredAt(folders: AllFolders, id: string, path: string): Priv
 export async function recoverFolder(
   folders: AllFolders,
   source: Source,
-  wish: { name: string; path: string },
+  request: { name: string; path: string },
 ): Promise<Recovered> {
   const { signal } = source
-  const chosen = { ...wish, mode: 'both', signal } as const
+  const chosen = { ...request, mode: 'both', signal } as const
   const fill = async (target: PrivateFolder): Promise<Recovered> => {
     using lease = target.store.lease('recover a folder')
     const { roots, ungrouped, ...outcome } = await new Download(folders, source, target).run(lease)
@@ -115,7 +115,7 @@ export async function recoverFolder(
     const substituted = await substituteEarlier({ folder, table: privateTable(table, target.id), clock, signal }, given)
     return { folder, substituted, ...outcome }
   }
-  const earlier = recoveredAt(folders, source.id, wish.path)
+  const earlier = recoveredAt(folders, source.id, request.path)
   return await (earlier ? fill(earlier) : folders.createPrivate(chosen, fill))
 }
 
@@ -138,9 +138,9 @@ async function begin(
   { id: sourceId, records }: Source,
   target: PrivateFolder,
   root: CID | undefined,
-  wish: Parameters<AllFolders['join']>[0],
+  request: Parameters<AllFolders['join']>[0],
 ): Promise<OpenFolder> {
-  const [{ id, name }, { table, clock }, options] = [target, folders.private.deps, { signal: wish.signal }]
+  const [{ id, name }, { table, clock }, options] = [target, folders.private.deps, { signal: request.signal }]
   const { keepMs, historyMaxBytes, readsAvailable } = records.settings
   const kept = { next: undefined, written: undefined, isOwn: false }
   if (root) await new StateRoots(target.store.pins, { id, writer: '' }).keepState(root, kept)
@@ -149,7 +149,7 @@ async function begin(
   if (historyMaxBytes) await target.records.setRetention([id], { keepMs, historyMaxBytes, atMs }, options)
   if (readsAvailable) await setReadPolicy({ ids: [id], records: target.records.access }, 'available', options)
   await target.records.set(name, { id, keepMs }, undefined, options)
-  const folder = await target.folders.join({ ...wish, name })
+  const folder = await target.folders.join({ ...request, name })
   await folder.retention.refresh([id], options)
   return folder
 }
@@ -161,7 +161,7 @@ class Download {
   readonly #deps: AllFolders['private']['deps']
   readonly #source: Source
   readonly #store: PrivateFolder['store']
-  /** The states that end a group. */
+  /** The last block of each group. These are candidates for states. */
   readonly #lasts = new Map<string, CID>()
   readonly #lockedStates: { root: CID; seenMs: number }[] = []
   #doneBytes = 0
@@ -177,8 +177,9 @@ class Download {
   }
 
   /**
-   * Asks one holder after another until nothing is missing. `roots` has the state with the most writes first. The `ungrouped` states
-   * must be merged, since a commit comes without its directories.
+   * Downloads from one holder after another until nothing is missing. `roots` lists the state with the most writes
+   * first. The `ungrouped` states must be merged and cannot be used as they are, since a commit lacks its UnixFS
+   * directories.
    */
   async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[]; ungrouped: CID[] }> {
     const { holders, records, signal } = this.#source
@@ -206,7 +207,7 @@ class Download {
     }
     if (!result) throw failure
     if (result.found.length === 0 && this.#lockedStates.length > 0) throw this.#nothingLocked()
-    // A head is published again without any change, so one that does not open proves nothing by itself.
+    // Heads are republished even without changes, so an undecryptable head alone does not prove that data is missing.
     const isLocked =
       this.#locked > 0 ||
       records.ungrouped.some(({ root }) => !root) ||

@@ -3,11 +3,11 @@
 // The machine takes the writers' state again; its files stay, and those that differ become local changes.
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import type { Folders } from '../registry/folders.ts'
 import { mergeable } from '../heads/subscriber.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import type { Folders } from '../registry/folders.ts'
 import type { FolderRecords } from '../registry/records.ts'
 import { readState } from '../state/state.ts'
 import { isDiskWriter } from '../state/writers.ts'
@@ -16,7 +16,10 @@ import { privateLimits } from './limits.ts'
 export class RejectedChanges implements Worker {
   readonly name = 'rejected changes of a private folder'
   readonly #folder: { readonly folders: Folders; readonly records: FolderRecords }
-  /** The folder that had such changes at the last step. A writer may have been merging them just then. */
+  /**
+   * The folder, if it had unaccepted changes at the last step. It is reset only if it still has some at the next step,
+   * since a writer may have been merging them.
+   */
   #suspect: OpenFolder | undefined
 
   constructor(folder: { readonly folders: Folders; readonly records: FolderRecords }) {
@@ -51,7 +54,7 @@ export class RejectedChanges implements Worker {
       other.forgottenMs === state.forgottenMs && includes(other, state) && includes(state, other)
     if (rejected.length === 0) return accepted.some(hasSameWrites)
     if (!rejected.some(([writer]) => isDiskWriter(options, writer))) return true
-    // Its own changes may exist nowhere else, so they must be in its directory first.
+    // This machine's own changes may exist nowhere else, so reset the state only once they are all in its directory.
     return options.path !== undefined && !options.only && shared.done === shared.root
   }
 }

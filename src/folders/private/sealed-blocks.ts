@@ -1,15 +1,15 @@
-// The store as other machines see it once there are private folders. Sealed blocks that have an alias are encrypted from the
-// stored plaintext when they are read, so a reader holds, serves and proves ciphertext without storing it a second time. Hidden
-// plaintext does not exist in this view.
+// The store as other machines see it once there are private folders. A sealed block that has an alias (a link to its
+// stored plaintext) is encrypted when it is read, so a reader holds, serves and proves ciphertext without storing it.
+// The plaintext itself, which is stored under hidden CIDs, does not exist in this view.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
+import type { Aliases } from '../../content/store/aliases.ts'
+import { StoreError } from '../../content/store/errors.ts'
 import { Block, hiddenCode, isSealed, type LentMemory } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
 import { type FolderKey, sealingBytes } from '../../core/sealed.ts'
-import type { Aliases } from '../../content/store/aliases.ts'
-import { StoreError } from '../../content/store/errors.ts'
 
 export interface SealedBlocksDeps {
   store: BlockStore
@@ -21,7 +21,7 @@ export class SealedBlocks implements BlockStore {
   readonly #deps: SealedBlocksDeps
   readonly #isSealedOnly: boolean
 
-  /** `sealedOnly`: plain blocks do not exist in it either. */
+  /** `sealedOnly`: the view also hides all unencrypted blocks. */
   constructor(deps: SealedBlocksDeps, { sealedOnly }: { sealedOnly: boolean }) {
     this.#deps = deps
     this.#isSealedOnly = sealedOnly
@@ -46,7 +46,7 @@ export class SealedBlocks implements BlockStore {
     this.#requireVisible(cid)
     const source = this.sourceOf(cid)
     if (!source) return await this.#deps.store.get(cid, options)
-    // Verified plaintext: other bytes must never be encrypted under this block's key.
+    // Use a verified read: no other bytes may ever be encrypted under this block's key.
     const plain = await this.#deps.store.get(source.hidden, { ...options, isPassing: true }).catch((error: unknown) => {
       options.signal?.throwIfAborted()
       throw new StoreError('NOT_FOUND', `block ${cid} cannot be made here any more`, { cause: error })
@@ -54,7 +54,7 @@ export class SealedBlocks implements BlockStore {
     try {
       return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))
     } finally {
-      plain.memory?.letGo()
+      plain.memory?.release()
     }
   }
 
@@ -71,7 +71,7 @@ export class SealedBlocks implements BlockStore {
   async canDerive(cid: CID): Promise<boolean> {
     const source = this.sourceOf(cid)
     const plain = source && (await this.#deps.store.get(source.hidden, { isPassing: true }).catch(() => undefined))
-    plain?.memory?.letGo()
+    plain?.memory?.release()
     return plain !== undefined
   }
 
@@ -99,7 +99,9 @@ export class SealedBlocks implements BlockStore {
     }
   }
 
-  /** The plaintext from which a block is made; undefined if the store has the block itself, or no way to make it. */
+  /**
+   * The plaintext and key from which a sealed block is derived; undefined if it is stored itself or cannot be derived.
+   */
   sourceOf(cid: CID): { hidden: CID; key: FolderKey } | undefined {
     const { store, aliases, keyOf } = this.#deps
     const alias = isSealed(cid) && !store.has(cid) ? aliases.get(cid) : undefined
@@ -119,5 +121,5 @@ export class SealedBlocks implements BlockStore {
 /** Frees ciphertext as soon as it has been sent. Left to the garbage collector, it costs more than the encryption. */
 function ownedMemory(bytes: Uint8Array): LentMemory {
   let holders = 1
-  return { bytes, hold: () => void holders++, letGo: () => void (--holders === 0 && free(bytes)) }
+  return { bytes, hold: () => void holders++, release: () => void (--holders === 0 && free(bytes)) }
 }

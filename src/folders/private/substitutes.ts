@@ -5,11 +5,11 @@ import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { chunksOf } from '../../base/parallel.ts'
+import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
-import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { invalid } from '../errors.ts'
 import { versionsIn } from '../map/contents.ts'
 import { addEntry, contentKey, endEntries, hasSeen, isSameDot } from '../map/entries.ts'
@@ -21,7 +21,7 @@ import type { OpenFolder } from '../open/open-folder.ts'
 const dot = row('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
 const substitute = row('substitute', {
   path: text('path', Number.POSITIVE_INFINITY),
-  /** The writes that put the substitutes there, and those whose content was missing. */
+  /** `own`: the writes that added the substitutes. `replaced`: the writes whose content was missing. */
   own: list('dots', dot, Number.POSITIVE_INFINITY),
   replaced: list('dots', dot, Number.POSITIVE_INFINITY),
 })
@@ -35,7 +35,10 @@ export interface SubstitutesDeps extends Abortable {
   clock: Clock
 }
 
-/** The versions that a file had before its present ones, newest first. A file that was deleted there is another one. Pure. */
+/**
+ * A file's earlier versions, newest first. Versions from before a deletion belong to another file and are omitted.
+ * Pure.
+ */
 export function predecessorsIn(row: Row): Entry[] {
   const end = row.past.findIndex((one) => one.item.type === 'folder' || !successorOf(row, one))
   return row.past.slice(0, end === -1 ? undefined : end)
@@ -129,7 +132,10 @@ function withContents(row: Row, wanted: readonly Entry[], { next, nowMs }: { nex
   )
 }
 
-/** It precedes the state. After a crash in between, the recorded writes are not in the folder, and the rows count as the user's. */
+/**
+ * Stores the list of substitutes before the state is stored. After a crash in between, the recorded writes are not in
+ * the folder, and those files count as changed by the user.
+ */
 async function record(
   table: Table,
   before: readonly Substitute[],

@@ -1,5 +1,5 @@
-// Where the rows of private folders are in the table of all folders: each has a part of its own, with the same rows as the plain
-// folders have together.
+// Locates the rows of private folders in the table of all folders. Each private folder has its own key prefix, with the
+// same layout below it that the plain folders share.
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 
@@ -12,7 +12,7 @@ export function privateTable(folders: Table, id: string): Table {
 export function privateTables(folders: Table): Table[] {
   const tables: Table[] = []
   const all = prefixed(folders, prefix)
-  // '0' follows '/'.
+  // '0' is the character after '/', so seeking to the ID followed by '0' skips all rows of that folder.
   for (let from = ''; ; ) {
     const [id] = Array.from(all.range({ from, limit: 1 }), ([key]) => key.split('/')[0]!)
     if (id === undefined) return tables

@@ -2,12 +2,12 @@
 // staged commits. It reads only the store, so it also works while the folder is paused or its disk is missing.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { Votes } from '../../content/records/types.ts'
 import { BlockIndex } from '../../core/block-index.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { plainCid } from '../../core/sealed.ts'
 import { walkBlocks } from '../../core/walk.ts'
-import type { Pins } from '../../content/pins/pins.ts'
-import type { Votes } from '../../content/records/types.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { isAuthorIn } from '../../network/rights/state.ts'
 import { manifestsIn, type Register, registerPrefix } from '../commits/register.ts'
@@ -20,7 +20,7 @@ import type { PrivateFolders } from './private-folders.ts'
 export interface UngroupedDeps {
   ledger: Ledger
   pins: Pins
-  /** Of the readable circle, which orders the commits. */
+  /** Reads the register that orders the folder's commits. It is among the plain records, not in the vault. */
   votes: Pick<Votes, 'readVoted'>
   folders: PrivateFolders
 }
@@ -31,7 +31,7 @@ export class Ungrouped {
   readonly #register: Register
   /** Set if this machine writes the folder, and no head names its state. Nobody accepts the state of a mere reader. */
   readonly #writer: PrivateFolder | undefined
-  /** By their plaintext. */
+  /** The blocks that have been sent, by their plaintext CIDs. */
   readonly #sent: BlockIndex
 
   constructor(deps: UngroupedDeps, id: string, heads: readonly { peer: PeerId; sealed: Uint8Array }[]) {
@@ -55,7 +55,7 @@ export class Ungrouped {
     return manifestsIn(this.#register).filter((cid) => this.#deps.folders.deps.store.has(cid))
   }
 
-  /** The stored state may change at any time. */
+  /** This writer's stored state, if no head named it. It may change between two reads. */
   get state(): CID | undefined {
     return this.#writer && keptState(this.#writer.store.pins, this.#id)
   }
@@ -78,7 +78,7 @@ export class Ungrouped {
     await walkBlocks({ ...this.#deps.folders.deps, readable: store.readable }, state, visit, options)
   }
 
-  /** The labels of a state, and of each writer's last commit that is staged here. */
+  /** The labels (encrypted hashes) of a state, and of each writer's last commit that is staged here. */
   async labels(state: CID | undefined, options: Abortable): Promise<Uint8Array[]> {
     const { folders, pins } = this.#deps
     const { keys, store } = folders.deps

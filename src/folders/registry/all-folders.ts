@@ -4,21 +4,21 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
-import { CoreError } from '../../core/block.ts'
 import { requireName } from '../../content/records/names.ts'
+import { CoreError } from '../../core/block.ts'
 import type { Conversions } from '../conversion/conversions.ts'
-import type { Definition } from './definitions.ts'
-import type { EndOptions } from './trash.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
+import type { OpenFolder } from '../open/open-folder.ts'
+import type { PrivateFolder } from '../private/private-folder.ts'
+import type { PrivateFolders } from '../private/private-folders.ts'
+import type { RetentionChange } from '../versions/retention.ts'
+import type { Definition } from './definitions.ts'
 import type { Folders } from './folders.ts'
 import type { ShareOptions } from './folders-deps.ts'
 import { ambiguousName, type Namesake, plainIdIn, takenByNamesake } from './namesakes.ts'
-import type { OpenFolder } from '../open/open-folder.ts'
-import { requireApart, type Wish } from './open-options.ts'
-import type { PrivateFolder } from '../private/private-folder.ts'
-import type { PrivateFolders } from '../private/private-folders.ts'
+import { type OpenFolderRequest, requireApart } from './open-options.ts'
 import type { Ended, FolderRecords, RetentionSetting } from './records.ts'
-import type { RetentionChange } from '../versions/retention.ts'
+import type { EndOptions } from './trash.ts'
 import type { Unopened } from './unopened.ts'
 
 interface Route {
@@ -31,9 +31,9 @@ export class AllFolders implements AsyncDisposable {
   readonly plain: Folders
   readonly private: PrivateFolders
   readonly conversions: Conversions
-  /** Of the plain folders. */
+  /** The records of the plain folders. */
   readonly #records: FolderRecords
-  /** Two folders must not take one name or one directory at the same moment. */
+  /** Serializes sharing and opening, so that two folders cannot take the same name or directory. */
   readonly #opening = new Turns()
 
   constructor(plain: Folders, records: FolderRecords, privateFolders: PrivateFolders, conversions: Conversions) {
@@ -59,8 +59,8 @@ export class AllFolders implements AsyncDisposable {
     return route?.folders.get(route.name)
   }
 
-  /** The content of a folder that is open here, without asking anybody. */
-  pictureHere(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
+  /** The UnixFS root of a folder that is open here, from its local state alone. */
+  localUnixfsRoot(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
     const root = this.get(name)?.state.state.top?.picture
     return root && { root, space: this.#openRoute(name)?.private }
   }
@@ -133,10 +133,13 @@ export class AllFolders implements AsyncDisposable {
     return (await this.#plainDefinition(name, options)) !== undefined
   }
 
-  /** Asks the members, since the news may not have arrived. Throws FOLDER_UNKNOWN, or FOLDER_PAUSED if its name has been used again. */
+  /**
+   * Rereads the folder's definition, since a notification may be late. Throws FOLDER_UNKNOWN if it was removed, and
+   * FOLDER_PAUSED if it was replaced or is being made private.
+   */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
     const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
-    if (known) this.plain.names.heard(known)
+    if (known) this.plain.names.applyDefinition(known)
     if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
     if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
     if (known && !known.ids.includes(id))
@@ -149,39 +152,43 @@ export class AllFolders implements AsyncDisposable {
   }
 
   /** Throws FOLDER_EXISTS and ROLE_REFUSED. */
-  share(wish: ShareOptions): Promise<OpenFolder> {
+  share(request: ShareOptions): Promise<OpenFolder> {
     return this.#opening.run(async () => {
-      await this.#requireNew(wish, { isPrivate: false })
-      return await this.plain.share(wish)
+      await this.#requireNew(request, { isPrivate: false })
+      return await this.plain.share(request)
     })
   }
 
-  /** `open` does the rest, once the folder has its ID and its first key. Throws FOLDER_EXISTS and ROLE_REFUSED. */
-  createPrivate<T>(wish: Wish & Abortable, open: (folder: PrivateFolder) => Promise<T>): Promise<T> {
+  /** Creates a private folder's ID and first key, then calls `open`. Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  createPrivate<T>(request: OpenFolderRequest & Abortable, open: (folder: PrivateFolder) => Promise<T>): Promise<T> {
     return this.#opening.run(async () => {
-      requireName(wish.name)
-      await this.#requireNew(wish, { isPrivate: true })
-      const id = await this.private.deps.keys.create(wish.name.normalize('NFC'))
+      requireName(request.name)
+      await this.#requireNew(request, { isPrivate: true })
+      const id = await this.private.deps.keys.create(request.name.normalize('NFC'))
       return await open((await this.private.current()).find((folder) => folder.id === id)!)
     })
   }
 
-  join(wish: Wish & Abortable): Promise<OpenFolder> {
+  join(request: OpenFolderRequest & Abortable): Promise<OpenFolder> {
     return this.#opening.run(async () => {
-      const { folders, name } = await this.#route(wish.name, wish)
+      const { folders, name } = await this.#route(request.name, request)
       // It may be the name of a private folder whose keys are still on their way.
-      if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, wish)))
+      if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, request)))
         throw unknownFolder(name)
       const taken = this.get(name)?.options
-      if (taken && (taken.path !== undefined || !folders.get(name)) && (await this.#namesakes(name, wish)).length > 1)
+      if (
+        taken &&
+        (taken.path !== undefined || !folders.get(name)) &&
+        (await this.#namesakes(name, request)).length > 1
+      )
         throw takenByNamesake(name, taken)
-      await this.requireUnambiguous(wish.name, wish)
-      for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...wish, name }, open.options)
-      return await folders.join({ ...wish, name })
+      await this.requireUnambiguous(request.name, request)
+      for (const open of this.all()) if (open !== folders.get(name)) requireApart({ ...request, name }, open.options)
+      return await folders.join({ ...request, name })
     })
   }
 
-  /** For operations that must not assume that the folder which is open here is meant. Throws FOLDER_EXISTS. */
+  /** Throws FOLDER_EXISTS if several folders have this name, even if only one of them is open here. */
   async requireUnambiguous(name: string, options: Abortable): Promise<void> {
     const namesakes = await this.#namesakes(name.normalize('NFC'), options)
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
@@ -231,7 +238,7 @@ export class AllFolders implements AsyncDisposable {
     return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
   }
 
-  /** It lists them all: asking for the name would tell it to the members. */
+  /** Finds a plain folder by name or ID. It lists all, since a lookup could reveal a private folder's name. */
   async #plainDefinition(typed: string, options: Abortable): Promise<Definition | undefined> {
     const [name, id] = [typed.normalize('NFC'), plainIdIn(typed)]
     let named: Definition | undefined
@@ -242,7 +249,7 @@ export class AllFolders implements AsyncDisposable {
     return named
   }
 
-  /** Empty unless a private folder has this name, because plain names are unique. */
+  /** All folders of this name, if one of them is private. Otherwise empty, because plain names are unique. */
   async #namesakes(name: string, options: Abortable): Promise<Namesake[]> {
     const found: Namesake[] = []
     for (const one of await this.private.current())
@@ -253,13 +260,19 @@ export class AllFolders implements AsyncDisposable {
     return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
   }
 
-  /** Opening a plain folder by its ID must not redirect what is written to a private one by name. Throws FOLDER_EXISTS. */
+  /**
+   * Throws FOLDER_EXISTS if opening this plain folder would take its name from an open private folder, and so redirect
+   * the writes to that name.
+   */
   #requireNameStays({ folders, name }: Route): void {
     const open = folders === this.plain && !folders.get(name) && this.get(name)
     if (open && open.options.path === undefined) throw takenByNamesake(name, open.options)
   }
 
-  /** Keys and links store the name of a plain folder, so that comes first, unless only a private one has a directory. */
+  /**
+   * Resolves a name among the open folders. A plain folder wins, because access keys and links refer to it by name,
+   * unless only a private one has a directory.
+   */
   #openRoute(name: string): Route | undefined {
     const id = plainIdIn(name)
     const plain = id === undefined ? undefined : this.plain.all().find(({ ids }) => ids.includes(id))
@@ -298,15 +311,16 @@ export class AllFolders implements AsyncDisposable {
       : new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
   }
 
-  async #requireNew(wish: Wish & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
-    const name = wish.name.normalize('NFC')
-    let exists = isPrivate && (await this.isPlain(name, wish))
+  async #requireNew(request: OpenFolderRequest & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
+    const name = request.name.normalize('NFC')
+    let exists = isPrivate && (await this.isPlain(name, request))
     for (const one of await this.private.current())
-      exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, wish))
+      exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, request))
     if (exists)
       throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; --name takes another name`)
-    // The plain folders check themselves, and know better advice.
-    for (const open of this.all()) if (isPrivate || !this.plain.all().includes(open)) requireApart(wish, open.options)
+    // Plain folders are checked against each other by `Folders`, whose errors give better advice.
+    for (const open of this.all())
+      if (isPrivate || !this.plain.all().includes(open)) requireApart(request, open.options)
   }
 }
 

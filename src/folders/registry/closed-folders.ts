@@ -1,6 +1,6 @@
-// What this machine has in its store of folders that are not open here any more: all their versions. It stays for some days, since people
-// notice a mistake within a week, and then goes if the folder has ended or others have the same. What members kept for a folder that
-// has ended goes to the trash.
+// Releases the stored versions of folders that were closed here. They stay for the trash period, so that a mistake can
+// be undone, and are then dropped if other machines have them or the folder has ended (was removed from the cluster).
+// Members' copies of an ended folder go to the trash.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -9,48 +9,53 @@ import { sentenceOf } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
 import type { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { isSubject, proversOf } from '../../content/pins/safety/verdict.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { equalRights, may } from '../../core/rights.ts'
 import type { Reason } from '../../core/roots.ts'
 import { count, flag, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
-import { isSubject, proversOf } from '../../content/pins/safety/verdict.ts'
 import { closedIndex } from '../disk/index/closed-index.ts'
-import { restorableMs } from './trash.ts'
 import { invalid } from '../errors.ts'
-import type { FoldersDeps } from './folders-deps.ts'
+import { folderLimits } from '../limits.ts'
 import { includes } from '../map/join.ts'
-import type { Ended } from './records.ts'
-import { releaseIntentKeys } from '../versions/release-intent.ts'
 import { compactionKey } from '../replication/hooks.ts'
-import { retentionKey } from '../versions/retention.ts'
 import { LocalRoots } from '../snapshots/local.ts'
 import { snapshotsKey } from '../snapshots/removals.ts'
-import { readState } from '../state/state.ts'
 import { dropState, keptState } from '../state/roots.ts'
+import { readState } from '../state/state.ts'
 import { expiryKeys } from '../versions/expiry.ts'
+import { releaseIntentKeys } from '../versions/release-intent.ts'
+import { retentionKey } from '../versions/retention.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { Ended } from './records.ts'
+import { restorableMs } from './trash.ts'
 
 const left = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),
   name: text('name', Number.POSITIVE_INFINITY),
   atMs: count('time'),
-  /** It was ended, and not only closed. Records do not tell: in another cluster a folder of this name is another one. */
+  /** It was ended, not just closed. The records cannot show this: in another cluster the name means another folder. */
   hasEnded: flag,
 })
-type Left = TypeOf<typeof left>
+type ClosedFolder = TypeOf<typeof left>
 const rows = message(left, { refuse: invalid })
 const prefix = 'left/'
 
-/** Written when a folder is closed. */
-export function nowLeft(clock: Clock, { id, name }: Pick<Left, 'id' | 'name'>, hasEnded: boolean): TableOperation {
+/** The table operation that records a folder as closed. */
+export function putClosedRow(
+  clock: Clock,
+  { id, name }: Pick<ClosedFolder, 'id' | 'name'>,
+  hasEnded: boolean,
+): TableOperation {
   return { put: prefix + id, value: rows.encode({ id, name, hasEnded, atMs: Math.max(0, Math.round(clock.nowMs())) }) }
 }
 
-/** Written when it is opened again. */
-export const notLeft = (id: string): TableOperation => ({ delete: prefix + id })
+/** The table operation that removes that record when the folder is reopened. */
+export const deleteClosedRow = (id: string): TableOperation => ({ delete: prefix + id })
 
-export function leftFolders(table: Table): Left[] {
+export function closedRows(table: Table): ClosedFolder[] {
   return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
 }
 
@@ -65,13 +70,13 @@ export async function forgetFolder(
   await new LocalRoots(store, id).drop(reason)
   if (reason.kind === 'ended') await closedIndex(table, id).clear()
   const keys = [compactionKey(id), snapshotsKey(id), retentionKey(id), ...releaseIntentKeys(id), ...expiryKeys(id)]
-  await table.write([notLeft(id), ...keys.map((key) => ({ delete: key }))])
+  await table.write([deleteClosedRow(id), ...keys.map((key) => ({ delete: key }))])
 }
 
-export class LeftFolders extends WakeableWorker {
+export class ClosedFolders extends WakeableWorker {
   readonly name = 'closed folders'
   readonly #deps: FoldersDeps
-  /** Those in which folders are opened. */
+  /** Shared with the code that opens folders. */
   readonly #turns: Turns
 
   constructor(deps: FoldersDeps, turns: Turns) {
@@ -80,36 +85,36 @@ export class LeftFolders extends WakeableWorker {
     this.#turns = turns
   }
 
-  /** Something has been closed. */
-  look(): void {
+  /** Call after closing a folder. */
+  checkSoon(): void {
     this.wake()
   }
 
   status(): string {
-    return `${leftFolders(this.#deps.table).length} folders were closed here lately`
+    return `${closedRows(this.#deps.table).length} folders were closed here lately`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, records, log } = this.#deps
     const allEnded = lazy(() => records.ended({ signal }))
     let isDone = true
-    for (const one of leftFolders(table)) {
-      await this.#letGo(one, allEnded, { signal }).catch((error: unknown) => {
+    for (const one of closedRows(table)) {
+      await this.#release(one, allEnded, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         isDone = false
         log.debug(`what is kept of the closed folder ${one.name} stays for now: ${sentenceOf(error)}`)
       })
     }
-    return { next: 'later', delayMs: isDone ? times.folderLeftEveryMs : times.folderHeadsEveryMs }
+    return { next: 'later', delayMs: isDone ? folderLimits.leftEveryMs : folderLimits.headsEveryMs }
   }
 
-  async #letGo(
-    { id, name, atMs, hasEnded: hadEnded }: Left,
+  async #release(
+    { id, name, atMs, hasEnded: hadEnded }: ClosedFolder,
     allEnded: () => Promise<Ended[]>,
     options: Abortable,
   ): Promise<void> {
     const { records, pins, table } = this.#deps
-    // It may have been brought back since, and ended once more.
+    // It may have been restored since, and ended again.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
     const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined
@@ -134,7 +139,10 @@ export class LeftFolders extends WakeableWorker {
     })
   }
 
-  /** Undefined unless all that this machine knows of the folder is in groups with their copies, or at another that has it open and proves it. */
+  /**
+   * The reason why the local state may be released: it is in fully replicated groups, or another machine has the folder
+   * open and proves a copy. Otherwise undefined.
+   */
   async #proofElsewhere(id: string, name: string, options: Abortable): Promise<Reason | undefined> {
     const { store, records, fetcher, membership, pins } = this.#deps
     const kept = keptState(store.pins, id)
@@ -154,7 +162,7 @@ export class LeftFolders extends WakeableWorker {
       if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
       const its = await readState(session, root, options).catch(() => undefined)
-      // A head says what its machine had when it was written.
+      // A head may be outdated, so it is no proof of a copy.
       if (!its || !includes(its, own)) continue
       if (isInGroups) return grouped
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }

@@ -1,5 +1,6 @@
-// The record that gives a folder's name its ID. Machines that are apart can write it at the same time. Directories that were shared
-// that way are unrelated, and one of them keeps the name. Any other values, such as those of 0.2.0 or of a merge, are one folder. Pure.
+// The record that maps a folder's name to its ID. Partitioned machines can write it concurrently. If every sibling has
+// an `origin`, they are unrelated directories, and the earliest keeps the name. Otherwise, as with potluck 0.2.0 or
+// after a merge, all IDs belong to one folder. Pure.
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { count, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
@@ -17,18 +18,18 @@ export type Origin = TypeOf<typeof origin>
 
 const converted = map('conversion', {
   ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
-  /** The private folder that has taken their place. */
+  /** The ID of the private folder that has replaced the plain folder with these `ids`. */
   to: text('id', limits.folderWriterCharactersMax),
 })
 type Converted = TypeOf<typeof converted>
 
 const definition = map('folder', {
-  /** Random: a folder that is ended and shared anew under its name is another. */
+  /** Random, so a folder that is removed and shared again under its name gets a new ID. */
   id: text('id', limits.folderWriterCharactersMax),
   keepMs: count('time'),
-  /** Present if the folder is never to be merged with another one of its name unasked. */
+  /** If present, the folder is not merged automatically with another of the same name. */
   origin: maybe(origin),
-  /** In this record, so that no machine hears of the end of the plain folder without hearing where it goes on. */
+  /** Set if the folder was made private. A machine thus learns of its removal and of its successor together. */
   converted: maybe(converted),
 })
 export const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -45,15 +46,15 @@ export interface Definition {
   ids: string[]
   keepMs: number
   origin: Origin | undefined
-  /** Unrelated folders that were shared under this name later, and are about to get others. */
+  /** Unrelated folders that were shared under this name later, and are about to be renamed. */
   rivals: (Defined & { author: PeerId })[]
-  /** Somebody has ended it, or made it private. */
+  /** The folder has been removed, or made private. */
   isEnded: boolean
   /** Folders of this name that were made private. Every machine has them in the same order. */
   converted: Converted[]
-  /** Of the record. */
+  /** The record's version. */
   version: string
-  /** Of its values and removals. */
+  /** The authors of the record's values and removals. */
   authors: PeerId[]
 }
 
@@ -81,7 +82,7 @@ export function definitionOf(
   const converted = all.flatMap((one) => one.converted ?? []).sort((a, b) => (a.to < b.to ? -1 : 1))
   const values = all.filter((one) => !one.converted && !converted.some(({ ids }) => ids.includes(one.id)))
   const isEnded = converted.length > 0 ? values.length === 0 : siblings.every(({ value }) => value === undefined)
-  // Of a newer version: nothing that this peer could act on.
+  // Written by a newer potluck; this peer cannot act on it.
   if (values.length === 0 && !isEnded) return undefined
   const ordered = values.toSorted((a, b) => (a.origin?.atMs ?? 0) - (b.origin?.atMs ?? 0) || (a.id < b.id ? -1 : 1))
   const areApart = values.every((one) => one.origin !== undefined)
@@ -100,12 +101,15 @@ export function definitionOf(
   }
 }
 
-/** The version that a new folder of this name replaces. A conversion stays on record for the machines that are away. */
+/**
+ * The version of the record that sharing a new folder of this name overwrites. Undefined if the record says that a
+ * folder was made private, which offline machines have yet to learn.
+ */
 export function replacedBySharing(known: Definition | undefined): string | undefined {
   return known?.converted.length ? undefined : known?.version
 }
 
-/** None if a member wrote what makes no sense here. */
+/** Empty if the value cannot be decoded. */
 export function decoded<T>(message: { decode(bytes: Uint8Array): T }, value: Uint8Array): T[] {
   try {
     return [message.decode(value)]

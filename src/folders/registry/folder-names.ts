@@ -1,5 +1,5 @@
-// Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and closes a
-// folder that has ended. Unrelated folders that meet under one name, after a join or a partition, get distinct names here.
+// Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and
+// closes a removed folder. Unrelated folders that share a name after a join or a partition get distinct names here.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -7,12 +7,13 @@ import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import type { Defined, Definition, Origin } from './definitions.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
-import type { FoldersDeps } from './folders-deps.ts'
-import type { FolderGuard } from './guard.ts'
+import { folderLimits } from '../limits.ts'
 import { writerPrefix } from '../map/entries.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import type { Defined, Definition, Origin } from './definitions.ts'
+import type { FoldersDeps } from './folders-deps.ts'
+import type { FolderGuard } from './guard.ts'
 import { whereIs } from './open-options.ts'
 import { isWithdrawn, relisted, type Withdrawn, withdrawnFolders } from './withdrawn.ts'
 
@@ -24,19 +25,22 @@ interface Folders {
   readonly guard: FolderGuard
 }
 
-/** For a folder whose period was lost with its record. The default could end versions that it was meant to keep. */
+/** The retention period of a folder whose record was lost. The default period could expire its versions too early. */
 const unknownKeepMs = 100 * 365 * 86_400_000
 
 export class FolderNames implements Worker {
   readonly name = 'names of folders'
   /** By former name, the folders that got another one since this peer went online. */
   readonly renamed = new Map<string, string>()
-  /** Hears of records that tell of a conversion. */
+  /** Called for each definition that records that a folder was made private. */
   onConverted: (found: Definition) => void = () => {}
   readonly #deps: FoldersDeps
   readonly #folders: Folders
   readonly #turns = new Turns()
-  /** The members at the last step, and the folders whose records were found since one was lost; undefined before that. */
+  /**
+   * The members at the last step. `#found` has the IDs of the folders whose records were checked since a member was
+   * last lost. It is undefined before the first loss or check.
+   */
   #members: ReadonlySet<string> = new Set()
   #found: Set<string> | undefined
 
@@ -65,21 +69,21 @@ export class FolderNames implements Worker {
     for (const folder of all) {
       const { name } = folder.options
       const known = await records.find(name, { signal })
-      // What was known before it was shared anew would close it.
+      // If the folder was shared again meanwhile, the outdated definition would close it.
       if (this.#folders.get(name) !== folder || known === 'unreached' || isWithdrawn(table, name)) continue
-      if (known) this.heard(known)
+      if (known) this.applyDefinition(known)
       else if ((await this.#turns.run(() => this.#followRename(folder, { signal }))) === true) continue
-      // In another cluster, no other machine has a head of it.
+      // Heads of other machines show that this is still the folder's cluster, so its definition was removed.
       else if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
         await guard.confirmEnd(folder.options, undefined, { signal })
       else if (!folder.isKnown) folder.isKnown = false
     }
     if (!isListed) return { next: 'later', delayMs: times.folderBusyMs }
     const areKnown = all.every(({ isKnown }) => isKnown)
-    return areKnown ? whileActive(times.folderHeadsEveryMs) : { next: 'later', delayMs: times.folderAgainMs }
+    return areKnown ? whileActive(folderLimits.headsEveryMs) : { next: 'later', delayMs: folderLimits.retryMs }
   }
 
-  /** A folder's record may be lost with its owners while its groups survive. Without it nobody could open or remove them. */
+  /** Rewrites folder records that were lost with their owners. Otherwise nobody could open or remove their groups. */
   async #restoreLost(options: Abortable): Promise<void> {
     const { records, membership, pins } = this.#deps
     const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
@@ -108,8 +112,8 @@ export class FolderNames implements Worker {
     await records.set(to, { id, keepMs: unknownKeepMs }, (await records.get(to, options))?.version, options)
   }
 
-  /** What the members know of a folder now. */
-  heard(found: Definition): void {
+  /** Applies a folder's current definition. */
+  applyDefinition(found: Definition): void {
     const { name, ids, rivals } = found
     const folder = isWithdrawn(this.#deps.table, name) ? undefined : this.#folders.get(name)
     if (found.converted.length > 0) this.onConverted(found)
@@ -144,7 +148,10 @@ export class FolderNames implements Worker {
     })
   }
 
-  /** True if the folder was waiting to be published, which now never happens. Its name may mean another folder to the members. */
+  /**
+   * Cancels the publication of a withdrawn folder, and returns true if there was one. In the cluster, its name may
+   * belong to another folder.
+   */
   async drop(name: string): Promise<boolean> {
     const { table } = this.#deps
     const isWaiting = (): boolean => isWithdrawn(table, name.normalize('NFC'))
@@ -178,11 +185,11 @@ export class FolderNames implements Worker {
     if (to !== name && folder && ids.includes(folder.options.id)) await this.#folders.rename(folder, to)
     await table.write([relisted(name)])
     const listed = this.#folders.get(to) && (await records.get(to, options))
-    if (listed) this.heard(listed)
+    if (listed) this.applyDefinition(listed)
     return true
   }
 
-  /** Any machine may do this, also several at once: they choose the same names. */
+  /** Renames unrelated folders that share a name. Machines may do so concurrently, as they choose the same names. */
   async #separate(name: string): Promise<void> {
     const { records, membership } = this.#deps
     const found = await records.get(name)
@@ -254,7 +261,7 @@ export class FolderNames implements Worker {
     if (!renamed.isMerged) await this.#beforeRename(name, found.name)
     const other = this.#folders.get(found.name)
     if (other && !found.ids.includes(other.options.id)) return 'unreached'
-    // After a merge this machine has the folder twice. The other directory keeps its files.
+    // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files.
     const [kept, closed] = other?.options.path === undefined && path !== undefined ? [folder, other] : [other, folder]
     if (kept && closed) {
       await closed.disk.scan(options).catch(() => {})
@@ -262,7 +269,7 @@ export class FolderNames implements Worker {
       await this.#folders.close(closed.options.name)
     }
     if (!other || kept === folder) await this.#folders.rename(folder, found.name)
-    this.heard(found)
+    this.applyDefinition(found)
     return true
   }
 

@@ -1,13 +1,13 @@
-// What a set of folders is given when it opens, and what sharing a folder takes.
+// The dependencies of a set of folders, and the options for sharing one.
 // Types only; folders.ts uses them.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { Random } from '../../base/random.ts'
-import type { Losses, Table } from '../../core/ports.ts'
 import type { Pins } from '../../content/pins/pins.ts'
+import type { Losses, Table } from '../../core/ports.ts'
 import type { OpenFolderDeps } from '../open/open-folder.ts'
-import type { Wish } from './open-options.ts'
 import type { StartOverPorts } from '../state/start-over.ts'
+import type { OpenFolderRequest } from './open-options.ts'
 
 export interface FoldersDeps extends OpenFolderDeps, StartOverPorts {
   store: OpenFolderDeps['store'] & Losses
@@ -21,4 +21,5 @@ export interface FoldersDeps extends OpenFolderDeps, StartOverPorts {
   beforeRename?: (from: string, to: string) => Promise<void>
 }
 
-export type ShareOptions = Wish & Abortable & { keepMs: number; id?: string | undefined; hasEntries?: boolean }
+export type ShareOptions = OpenFolderRequest &
+  Abortable & { keepMs: number; id?: string | undefined; hasEntries?: boolean }

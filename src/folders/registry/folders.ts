@@ -1,5 +1,5 @@
-// All folders of this machine: sharing one, opening one that others share, and closing it. What is open is kept in a table and opened
-// again with the peer.
+// Manages this machine's folders: sharing one, opening one that others share, and closing it. The open folders are
+// recorded in a table, and are reopened when the peer starts.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -7,41 +7,41 @@ import { Scope } from '../../base/scope.ts'
 import { Turns, TurnsByKey } from '../../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../../base/worker.ts'
 import type { TableOperation } from '../../core/ports.ts'
-import { type Definition, replacedBySharing } from './definitions.ts'
 import { type Relocation, setRelocation } from '../disk/index/closed-index.ts'
-import { EndedFolders, type EndOptions } from './trash.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
-import { FolderNames } from './folder-names.ts'
-import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
-import { FolderGuard } from './guard.ts'
-import { FolderHistory } from '../versions/history.ts'
-import { LeftFolders, notLeft, nowLeft } from './closed-folders.ts'
 import { folderLimits } from '../limits.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
-import { MapRepair } from '../state/map-repair.ts'
 import { OpenFolder } from '../open/open-folder.ts'
+import { SpaceWatch } from '../space/watch.ts'
+import { MapRepair } from '../state/map-repair.ts'
+import { dropState, keptState } from '../state/roots.ts'
+import { isStateLost, withoutState } from '../state/start-over.ts'
+import { FolderHistory } from '../versions/history.ts'
+import { type RetentionChange, retentionKey } from '../versions/retention.ts'
+import { ClosedFolders, deleteClosedRow, putClosedRow } from './closed-folders.ts'
+import { type Definition, replacedBySharing } from './definitions.ts'
+import { FolderNames } from './folder-names.ts'
+import type { FoldersDeps, ShareOptions } from './folders-deps.ts'
+import { FolderGuard } from './guard.ts'
 import {
   type LocalOptions,
   nameTaken,
   type OpenFolderOptions,
+  type OpenFolderRequest,
   requireApart,
   requireUpgraded,
   sameLocalOptions,
-  type Wish,
 } from './open-options.ts'
 import { deleteOpenRow, newWriter, openRows, putOpenRow } from './open-rows.ts'
 import { publishedStates, storeEmptyDirectory } from './published.ts'
 import type { RetentionSetting } from './records.ts'
-import { type RetentionChange, retentionKey } from '../versions/retention.ts'
-import { SpaceWatch } from '../space/watch.ts'
-import { isStateLost, withoutState } from '../state/start-over.ts'
-import { dropState, keptState } from '../state/roots.ts'
+import { type EndOptions, FolderTrash } from './trash.ts'
 import { UnopenedFolders } from './unopened.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
 
 export class Folders implements AsyncDisposable {
-  readonly ended: EndedFolders
+  readonly ended: FolderTrash
   readonly guard: FolderGuard
   readonly history: FolderHistory
   readonly names: FolderNames
@@ -50,11 +50,11 @@ export class Folders implements AsyncDisposable {
   readonly #open = new Map<string, OpenFolder>()
   readonly #scope = new Scope()
   readonly #names: WorkerLoop
-  readonly #left: LeftFolders
+  readonly #closed: ClosedFolders
   readonly #views: FolderViews
-  /** By folder name: writes through the API, and reopening with other options. Taken before `#turns`. */
+  /** Serializes each folder's API writes and its reopening with other options. Acquired before `#turns`. */
   readonly #writes = new TurnsByKey<string>()
-  /** Opening and closing: two at once would look after the same files of the disk. */
+  /** Serializes opening and closing, so that two folders never manage the same files. */
   readonly #turns = new Turns()
   #isClosed = false
 
@@ -66,10 +66,10 @@ export class Folders implements AsyncDisposable {
     this.#views = this.#scope.use(new FolderViews(deps))
     this.guard = new FolderGuard(deps)
     this.history = new FolderHistory(deps, this)
-    this.ended = new EndedFolders(deps, this.guard)
-    this.#left = new LeftFolders(deps, this.#turns)
+    this.ended = new FolderTrash(deps, this.guard)
+    this.#closed = new ClosedFolders(deps, this.#turns)
     this.unopened = new UnopenedFolders(deps, { open: this.#open, turns: this.#turns, names: this.#names })
-    runWorkers(this.#scope, deps, [this.#left])
+    runWorkers(this.#scope, deps, [this.#closed])
     this.#scope.defer(() =>
       this.#turns.run(async () => {
         this.#isClosed = true
@@ -79,10 +79,10 @@ export class Folders implements AsyncDisposable {
     const space = deps.headroom ? [new SpaceWatch(this, { ...deps, headroom: deps.headroom })] : []
     runWorkers(this.#scope, deps, [this.#scope.use(new MapRepair(deps, this)), ...space])
     this.#scope.defer(() => this.#names.stop())
-    this.#scope.defer(records.onFolder((folder) => this.names.heard(folder)))
+    this.#scope.defer(records.onFolder((folder) => this.names.applyDefinition(folder)))
   }
 
-  /** Opens what was open here before. One that cannot be opened now is reported, and tried again. */
+  /** Reopens the folders of the last run. Failures are reported and retried. */
   static async open(deps: FoldersDeps): Promise<Folders> {
     const folders = new Folders(deps)
     await folders.#views.recover()
@@ -139,8 +139,10 @@ export class Folders implements AsyncDisposable {
 
   /** Opens a folder without a directory, unless it is open. Throws FOLDER_UNKNOWN and UPGRADE_NEEDED. */
   async attach(name: string, signal: AbortSignal): Promise<OpenFolder> {
-    const wish: Wish = { name, path: undefined, mode: 'both' }
-    return this.get(name) ?? (await this.#turns.run(async () => this.get(name) ?? (await this.#join(wish, { signal }))))
+    const request: OpenFolderRequest = { name, path: undefined, mode: 'both' }
+    return (
+      this.get(name) ?? (await this.#turns.run(async () => this.get(name) ?? (await this.#join(request, { signal }))))
+    )
   }
 
   /** Runs one change at a time on the newest state, and publishes the result. Throws what `read` throws. */
@@ -190,7 +192,7 @@ export class Folders implements AsyncDisposable {
     return (await this.top(name, options))?.picture
   }
 
-  /** The same with its map. */
+  /** Like `picture`, but returns the top directory of the map. */
   async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
     const { clock, records } = this.#deps
     const open = this.get(name)
@@ -218,40 +220,43 @@ export class Folders implements AsyncDisposable {
   }
 
   /** Throws FOLDER_EXISTS, and what writing a record throws. */
-  share({ keepMs, id: given, hasEntries = false, signal, ...wish }: ShareOptions): Promise<OpenFolder> {
-    const [{ name }, { records, random }] = [wish, this.#deps]
+  share({ keepMs, id: given, hasEntries = false, signal, ...request }: ShareOptions): Promise<OpenFolder> {
+    const [{ name }, { records, random }] = [request, this.#deps]
     return this.#turns.run(async () => {
-      await requireUpgraded(this.#deps.pins, wish, { signal })
+      await requireUpgraded(this.#deps.pins, request, { signal })
       const known = await records.get(name, { signal })
-      if (known && !known.isEnded) throw nameTaken(wish, this.get(name)?.options.path)
-      // Before others hear of it.
-      this.#requireFree(wish)
+      if (known && !known.isEnded) throw nameTaken(request, this.get(name)?.options.path)
+      // Check before the definition is published.
+      this.#requireFree(request)
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
-      const origin = wish.path === undefined ? undefined : this.names.origin(hasEntries)
+      const origin = request.path === undefined ? undefined : this.names.origin(hasEntries)
       await records.set(name, { id, keepMs, origin }, replacedBySharing(known), { signal })
-      return await this.#begin({ ...wish, id, keepMs }, [id], { isNew: true })
+      return await this.#begin({ ...request, id, keepMs }, [id], { isNew: true })
     })
   }
 
-  /** Also gives a directory to a folder that is open without one. Throws FOLDER_UNKNOWN, FOLDER_EXISTS and UPGRADE_NEEDED. */
-  join({ signal, ...wish }: Wish & Abortable): Promise<OpenFolder> {
-    return this.#exclusively(wish.name, async () => {
-      const open = this.get(wish.name)
-      if (!open || open.options.path !== undefined) return await this.#join(wish, { signal })
-      await requireUpgraded(this.#deps.pins, wish, { signal })
-      this.#requireFree(wish, open)
+  /**
+   * Opens a folder that the cluster has, or gives a directory to one that is open without any. Throws FOLDER_UNKNOWN,
+   * FOLDER_EXISTS and UPGRADE_NEEDED.
+   */
+  join({ signal, ...request }: OpenFolderRequest & Abortable): Promise<OpenFolder> {
+    return this.#exclusively(request.name, async () => {
+      const open = this.get(request.name)
+      if (!open || open.options.path !== undefined) return await this.#join(request, { signal })
+      await requireUpgraded(this.#deps.pins, request, { signal })
+      this.#requireFree(request, open)
       // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
-      const next = { ...open.options, ...wish, only: wish.only, name, author, isPaused: undefined }
+      const next = { ...open.options, ...request, only: request.only, name, author, isPaused: undefined }
       return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
     })
   }
 
-  async #join(wish: Wish, options: Abortable): Promise<OpenFolder> {
-    const { ids, keepMs } = await this.#definition(wish.name, options)
-    await requireUpgraded(this.#deps.pins, wish, options)
-    return await this.#begin({ ...wish, id: ids[0]!, keepMs }, ids)
+  async #join(request: OpenFolderRequest, options: Abortable): Promise<OpenFolder> {
+    const { ids, keepMs } = await this.#definition(request.name, options)
+    await requireUpgraded(this.#deps.pins, request, options)
+    return await this.#begin({ ...request, id: ids[0]!, keepMs }, ids)
   }
 
   async #definition(name: string, options: Abortable): Promise<Definition> {
@@ -268,7 +273,7 @@ export class Folders implements AsyncDisposable {
     return setting
   }
 
-  /** No machine keeps it in step any more; the files stay on all. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
+  /** Stops synchronizing a folder on all machines; its files stay. Throws FOLDER_UNKNOWN and ROLE_REFUSED. */
   async end(name: string, { signal, sparedMs }: EndOptions = {}): Promise<void> {
     this.guard.requireRight('removeFolder')
     const { records } = this.#deps
@@ -281,9 +286,9 @@ export class Folders implements AsyncDisposable {
       await records.end(name, { signal })
     }
     if (this.get(name)) return await this.close(name, { hasEnded: true })
-    // Perhaps nobody has it open, and members keep copies.
-    await this.#deps.table.write(ids.map((id) => nowLeft(this.#deps.clock, { id, name }, true)))
-    this.#left.look()
+    // Record it as closed anyway, so that members' copies are released even if no machine has it open.
+    await this.#deps.table.write(ids.map((id) => putClosedRow(this.#deps.clock, { id, name }, true)))
+    this.#closed.checkSoon()
   }
 
   /** Changes the name under which a folder is open here. */
@@ -297,12 +302,12 @@ export class Folders implements AsyncDisposable {
     })
   }
 
-  /** The files stay. Throws FOLDER_UNKNOWN. */
+  /** Stops synchronizing a folder on this machine; its files stay. Throws FOLDER_UNKNOWN. */
   async close(name: string, { hasEnded = false } = {}): Promise<void> {
     const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
     const { records, table, membership } = this.#deps
     await this.#turns.run(async () => {
-      // Whoever ends a folder closes it, and so does whoever hears of that.
+      // It may be closed already: both `end` and the notification of the end close it.
       const folder = this.get(name)
       const closing = folder?.options ?? this.unopened.get(name)
       if (closing?.id !== id) return
@@ -310,22 +315,23 @@ export class Folders implements AsyncDisposable {
       this.unopened.giveUp(closing.name)
       await folder?.[Symbol.asyncDispose]()
       try {
-        // The others count on this machine until they hear of it: after a crash before that it is open again.
-        await records.untell(id, membership.self)
+        // Remove the head before the table row. Others rely on this machine while its head exists, so after a crash
+        // the folder must not be closed with its head still published.
+        await records.removeHead(id, membership.self)
       } finally {
         await table.write([
           deleteOpenRow(closing.name),
           { delete: retentionKey(id) },
-          nowLeft(this.#deps.clock, closing, hasEnded),
+          putClosedRow(this.#deps.clock, closing, hasEnded),
         ])
-        this.#left.look()
+        this.#closed.checkSoon()
         await folder?.disk.forget()
         await folder?.state.leaveDisk()
       }
     })
   }
 
-  /** Closes a folder whose directory goes to another set of folders. Its head, state and index stay. */
+  /** Closes a folder so that another `Folders` instance can `adopt` its directory. Its head, state and index stay. */
   handOver(name: string, rowsOf: (options: OpenFolderOptions) => TableOperation[]): Promise<void> {
     return this.#exclusively(name, async () => {
       const folder = this.need(name)
@@ -335,7 +341,9 @@ export class Folders implements AsyncDisposable {
     })
   }
 
-  /** Gives a folder that is open without a directory one that was handed over, whose index is in this table by now. */
+  /**
+   * Attaches a directory from `handOver` to a folder that is open without one. Its index must be in this table already.
+   */
   adopt(options: OpenFolderOptions): Promise<OpenFolder> {
     return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
   }
@@ -349,7 +357,7 @@ export class Folders implements AsyncDisposable {
       try {
         await withoutState(this.#deps, folder.options, folder.disk)
       } finally {
-        // The row says how far it came.
+        // The stored row has the right options even if that failed halfway.
         const row = openRows(this.#deps.table).find((row) => row.name === name)!
         this.#open.delete(name)
         this.#open.set(name, await OpenFolder.open(this.#deps, row, folder.ids))
@@ -370,17 +378,17 @@ export class Folders implements AsyncDisposable {
     const name = given.name.normalize('NFC')
     this.#requireFree(given)
     this.#requireRunning()
-    const one = { ...given, name, writer: newWriter(machine(), random), author: undefined }
+    const one = { ...given, name, writer: newWriter(machine(), random), author: undefined, skipsSystemFiles: true }
     if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id, { kind: 'damaged' })
-    // First of all: what it takes in from its first moment on must be found again after a crash.
-    await table.write([putOpenRow(one), notLeft(one.id)])
+    // Write the row first, so that even the earliest changes are found after a crash.
+    await table.write([putOpenRow(one), deleteClosedRow(one.id)])
     try {
       const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
       folder.isKnown = true
       this.#open.set(name, folder)
       return folder
     } catch (error) {
-      await table.write([deleteOpenRow(name), nowLeft(this.#deps.clock, one, false)])
+      await table.write([deleteOpenRow(name), putClosedRow(this.#deps.clock, one, false)])
       throw error
     }
   }
@@ -389,7 +397,10 @@ export class Folders implements AsyncDisposable {
     return this.#writes.run(name.normalize('NFC'), () => this.#turns.run(work))
   }
 
-  /** If the folder cannot be opened with the new options, it keeps the old ones. `between` gives rows to write with them. */
+  /**
+   * Reopens a folder with new options, or with the old ones if that fails. `between` runs while it is closed, and
+   * returns table operations to commit together with the new options.
+   */
   async #reopen(
     folder: OpenFolder,
     next: OpenFolderOptions,
@@ -419,7 +430,7 @@ export class Folders implements AsyncDisposable {
     if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
   }
 
-  #requireFree(wish: Wish, except?: OpenFolder): void {
-    for (const folder of this.all()) if (folder !== except) requireApart(wish, folder.options)
+  #requireFree(request: OpenFolderRequest, except?: OpenFolder): void {
+    for (const folder of this.all()) if (folder !== except) requireApart(request, folder.options)
   }
 }

@@ -1,13 +1,13 @@
-// What roles mean for folders: which changes need an admin, and what the holders are told about them.
-// In a cluster without roles it refuses nothing and writes nothing.
+// Applies roles to folders: checks which changes need an admin, and announces retention periods to the holders. In a
+// cluster without roles it refuses nothing and announces nothing.
 
 import type { Abortable } from '../../base/abort.ts'
 import { type Action, equalRights, may, type Rights, requireRight } from '../../core/rights.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
+import { chooseRetention, type Retention, type RetentionChange } from '../versions/retention.ts'
 import type { Definition } from './definitions.ts'
 import type { FoldersDeps } from './folders-deps.ts'
 import type { RetentionSetting } from './records.ts'
-import { ReleaseIntent } from '../versions/release-intent.ts'
-import { chooseRetention, type Retention, type RetentionChange } from '../versions/retention.ts'
 
 export class FolderGuard {
   readonly #deps: FoldersDeps
@@ -61,8 +61,8 @@ export class FolderGuard {
   }
 
   /**
-   * The record of a folder that is open here does not list it. True if it is to be closed. Unless an admin has ended it, its
-   * definition is written again, beside whatever replaced it.
+   * Decides whether to close an open folder whose ID is missing from its definition. Returns true if an admin removed
+   * it. Otherwise the definition is written again, as a sibling of any value that replaced it.
    */
   async confirmEnd(
     { name, id, keepMs }: { name: string; id: string; keepMs: number },
@@ -72,7 +72,7 @@ export class FolderGuard {
     const { records, pins } = this.#deps
     if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
     const isReleased = await pins.history.isFolderReleased(id, options)
-    // The second is for a folder that was removed before the cluster had roles.
+    // `records.ended` covers folders that were removed before the cluster had roles.
     if (isReleased || (await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
     if (isReleased === false) await records.set(name, { id, keepMs }, undefined, options)
     return false

@@ -6,7 +6,7 @@ import { FoldersError } from '../errors.ts'
 const plainPrefix = 'plain-'
 const plainId = /^plain-[\w-]{16}$/
 
-/** A plain folder's ID gets a prefix, because it can begin with a hyphen. */
+/** The ID as users type it. A plain folder's ID gets a prefix, because a leading hyphen would look like an option. */
 export const typedIdOf = (id: string): string => (isPrivateId(id) ? id : plainPrefix + id)
 
 export const plainIdIn = (typed: string): string | undefined =>
@@ -28,7 +28,10 @@ export function ambiguousName(name: string, folders: readonly Namesake[]): Folde
   )
 }
 
-/** A private folder is usually the original, so only a plain one is proposed for removal. */
+/**
+ * The error for opening a folder while another of its name is open here. A private folder is usually the original, so
+ * the advice proposes removal only for a plain one.
+ */
 export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
   const advice = isPrivateId(id)
     ? `Use the other on a machine that has it open, or run 'potluck folder close ${id}' first`

@@ -7,27 +7,30 @@ import type { Pins } from '../../content/pins/pins.ts'
 import { FoldersError } from '../errors.ts'
 import type { DiskOptions } from '../types.ts'
 
-/** They never change on an open folder: it is closed, and opened with the new ones. Only `only` grows when a selected path is renamed. */
+/**
+ * Changing these options requires reopening the folder. The exception is `only`, which grows when a selected path is
+ * renamed.
+ */
 export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'shared' | 'keeper' | 'room' | 'passed'> {
   name: string
-  /** Of the folder. */
+  /** The folder's ID. */
   id: string
   /** The local directory. Undefined: this machine reads and writes the folder without one. */
   path: string | undefined
   keepMs: number
   writer: string
-  /** Under which this machine writes since its home was restored or the folder got a directory; before that it is `writer`. */
+  /** The writer ID for changes since the home was restored or the folder got a directory. Default: `writer`. */
   author: string | undefined
   /** Nothing is scanned, written or fetched. */
   isPaused?: boolean | undefined
   /** It is lean only because the disk of the home was full. */
   isShort?: boolean | undefined
-  /** Opened temporarily for reading. It has no row, publishes no head and runs no workers. */
+  /** Opened temporarily for reading. It is not reopened after a restart, publishes no head and runs no workers. */
   isView?: boolean | undefined
 }
 
 /** What a user chooses when opening a folder. */
-export type Wish = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
+export type OpenFolderRequest = Pick<OpenFolderOptions, 'name' | 'path' | 'mode' | 'only' | 'lean'>
 
 /** What a user can change afterwards. */
 export type LocalOptions = Pick<OpenFolderOptions, 'only' | 'lean' | 'isPaused' | 'isShort'>
@@ -43,7 +46,7 @@ export function sameLocalOptions(a: LocalOptions, b: LocalOptions): boolean {
 }
 
 /** Throws FOLDER_EXISTS if an open folder has the same name, or a directory that overlaps. */
-export function requireApart({ name, path }: Wish, open: OpenFolderOptions): void {
+export function requireApart({ name, path }: OpenFolderRequest, open: OpenFolderOptions): void {
   if (open.name === name.normalize('NFC'))
     throw new FoldersError('FOLDER_EXISTS', `the folder '${open.name}' is open here already,${whereIs(open)}`)
   if (path === undefined || open.path === undefined) return
@@ -60,13 +63,13 @@ function isWithin(path: string, folder: string): boolean {
   return `${resolve(path)}/`.startsWith(join(resolve(folder), '/'))
 }
 
-/** For messages; it starts with a space. */
-export function whereIs({ path }: Pick<Wish, 'path'>): string {
+/** Describes a folder's location for a message. The result starts with a space. */
+export function whereIs({ path }: Pick<OpenFolderRequest, 'path'>): string {
   return path === undefined ? ' without a directory' : ` at ${path}`
 }
 
 /** `here`: the directory that the existing folder has on this machine. */
-export function nameTaken({ name, path }: Wish, here: string | undefined): FoldersError {
+export function nameTaken({ name, path }: OpenFolderRequest, here: string | undefined): FoldersError {
   if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
   const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
   const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
@@ -76,7 +79,7 @@ export function nameTaken({ name, path }: Wish, here: string | undefined): Folde
 /** Throws UPGRADE_NEEDED. */
 export async function requireUpgraded(
   pins: Pick<Pins, 'requireUpgraded'>,
-  { path, only, lean }: Omit<Wish, 'name' | 'mode'>,
+  { path, only, lean }: Omit<OpenFolderRequest, 'name' | 'mode'>,
   options: Abortable,
 ): Promise<void> {
   if (path === undefined) await pins.requireUpgraded('using a folder without a local directory', options)

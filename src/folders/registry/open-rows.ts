@@ -5,8 +5,8 @@ import type { Table, TableOperation } from '../../core/ports.ts'
 import { count, flag, list, maybe, message, row, text, word } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
 import { machineOf, writerPrefix } from '../map/entries.ts'
-import type { OpenFolderOptions } from './open-options.ts'
 import type { FolderMode } from '../types.ts'
+import type { OpenFolderOptions } from './open-options.ts'
 
 const rows = message(
   row('open folder', {
@@ -21,6 +21,7 @@ const rows = message(
     lean: maybe(flag),
     isPaused: maybe(flag),
     isShort: maybe(flag),
+    skipsSystemFiles: maybe(flag),
   }),
   { refuse: invalid },
 )
@@ -30,11 +31,14 @@ export function openRows(table: Table): OpenFolderOptions[] {
   return Array.from(table.range({ from: prefix, to: 'open0' }), ([, value]) => rows.decode(value))
 }
 
-export function putOpenRow({ only, lean, isPaused, isShort, ...options }: OpenFolderOptions): {
+export function putOpenRow({ only, lean, isPaused, isShort, skipsSystemFiles, ...options }: OpenFolderOptions): {
   put: string
   value: Uint8Array
 } {
-  return { put: prefix + options.name, value: rows.encode({ ...options, only, lean, isPaused, isShort }) }
+  return {
+    put: prefix + options.name,
+    value: rows.encode({ ...options, only, lean, isPaused, isShort, skipsSystemFiles }),
+  }
 }
 
 export function deleteOpenRow(name: string): TableOperation {
@@ -46,8 +50,9 @@ export function newWriter(machine: string, random: Random): string {
 }
 
 /**
- * To be called when this home is a copy of one that may have gone on. What that wrote since is not known here, and others would take
- * whatever is written under the same name for something that they have seen and replaced.
+ * Gives every open folder a new writer ID. Call it when this home directory is a copy of one that may have kept
+ * running. The original's later writes are unknown here, and other machines would mistake new writes under the same ID
+ * for ones that they have already replaced.
  */
 export async function renewAuthors(table: Table, random: Random): Promise<void> {
   await table.write(openRows(table).map((one) => putOpenRow({ ...one, author: newWriter(machineOf(one), random) })))

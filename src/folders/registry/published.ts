@@ -3,15 +3,15 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { BlockStore, Fetcher, FetchOptions, Membership } from '../../core/ports.ts'
 import { directoryBlocks } from '../../content/files/unixfs/directory.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import type { BlockStore, Fetcher, FetchOptions, Membership } from '../../core/ports.ts'
 import { mergeable } from '../heads/subscriber.ts'
 import { folderLimits } from '../limits.ts'
 import type { State } from '../map/types.ts'
 import { peersOf } from '../open/open-folder.ts'
-import type { FolderRecords } from './records.ts'
 import { readState } from '../state/state.ts'
+import type { FolderRecords } from './records.ts'
 
 interface Deps {
   records: FolderRecords
@@ -44,7 +44,7 @@ async function readStates({ fetcher, clock }: Deps, roots: readonly CID[], optio
   const found: State[] = []
   const reads = roots.map(async (root) => found.push(await readState(session, root, options)))
   await Promise.any(reads).catch(() => {})
-  // The search for an absent machine's state is slow.
+  // Wait only briefly for the other states: the search for an offline machine's state is slow.
   const rest = (): Promise<unknown> => Promise.allSettled(reads)
   await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(() => {})
   options.signal?.throwIfAborted()

@@ -1,19 +1,21 @@
-// What the members' records say of folders: which there are, and, for each machine that has one open, which state it has and what it
-// lacks. Their keys have prefixes of their own, which names cannot touch.
+// The cluster's records of folders: their definitions, and a head for each machine that has one open, with its state and what it
+// lacks. The keys have reserved prefixes, so users' names cannot collide with them.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
-import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../../core/shapes.ts'
-import { times } from '../../core/times.ts'
-import { lastDateMs } from '../../core/units.ts'
 import type { Keeps } from '../../content/pins/folder-set.ts'
 import { prefixOfSet } from '../../content/pins/group-keys.ts'
 import { pinOf } from '../../content/pins/pin.ts'
 import { requireName } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../../core/shapes.ts'
+import { times } from '../../core/times.ts'
+import { lastDateMs } from '../../core/units.ts'
+import { invalid } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
 import {
   type Defined,
   type Definition,
@@ -25,27 +27,26 @@ import {
   type Renamed,
   renames,
 } from './definitions.ts'
-import { invalid } from '../errors.ts'
 
 const headShape = map('head', {
   root: cid('CID'),
   machine: text('name of a machine', limits.folderWriterCharactersMax),
   atMs: count('time'),
-  /** What is not on its disk yet. */
+  /** Files that are not on the machine's disk yet. */
   files: count('number of files'),
   bytes: count('size'),
-  why: maybe(sentence('reason', limits.folderReasonCharactersMax)),
-  /** It has all of its state, every version included. */
+  why: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
+  /** The machine stores all content of its state, including every version. */
   isWhole: flag,
-  /** Why its disk may have something else than its state. */
-  trouble: maybe(sentence('reason', limits.folderReasonCharactersMax)),
-  /** Absent in releases that cannot change a folder's retention period. */
+  /** Why its disk may differ from its state. */
+  trouble: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
+  /** Absent if the machine's potluck is too old to change a folder's retention period. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
   /** It is still reading its directory for the first time since it started, so more changes may follow. */
   isScanning: maybe(flag),
   acceptsPushes: maybe(flag),
-  // Only of private folders.
+  // The remaining fields are set only for private folders.
   grouped: maybe(cid('CID')),
   sequence: maybe(count('sequence number')),
   isClosed: maybe(flag),
@@ -62,7 +63,7 @@ export const retentionSettings = message(retention, { bytesMax: limits.recordVal
 
 const heads = message(headShape, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-const states = list('list of CIDs', text('CID', limits.cidCharactersMax), limits.folderWritersMax)
+const states = list('list of CIDs', text('CID', limits.cidCharactersMax), folderLimits.writersMax)
 const pinned = message(states, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
 const ended = map('ended folder', {
@@ -70,15 +71,15 @@ const ended = map('ended folder', {
   ids: list('list of ids', text('id', limits.folderWriterCharactersMax), limits.recordSiblingsHeldMax),
   keepMs: count('time'),
   atMs: count('time', lastDateMs - times.trashMs),
-  /** The last ones that any machine had. */
+  /** The last states of all machines. */
   states,
-  /** How long it keeps its copies before its time in the trash begins. */
+  /** How long the removed folder keeps its copies before its time in the trash begins. */
   sparedMs: maybe(count('time')),
 })
 export type Ended = TypeOf<typeof ended>
 const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 
-/** What a machine that has the folder open says. */
+/** The record that a machine publishes for a folder that it has open. */
 export interface Head {
   peer: PeerId
   root: CID
@@ -90,10 +91,10 @@ export interface Head {
   isWhole: boolean
   trouble?: string | undefined
   readsRetention?: boolean | undefined
-  /** Absent in releases without groups, which keep everything. */
+  /** Absent if the machine's potluck predates groups, in which case it keeps everything. */
   keeps?: Keeps | undefined
   isScanning?: boolean | undefined
-  /** Absent before 0.4.0. Those releases expect every head at once. */
+  /** Absent before potluck 0.4.0. Heads must not be withheld while such a machine has the folder open. */
   acceptsPushes?: boolean | undefined
   /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
   grouped?: CID | null | undefined
@@ -130,9 +131,9 @@ export function keepMsIn(defined: readonly Uint8Array[], changed: readonly Uint8
 }
 
 export interface HeadsOptions extends Abortable {
-  /** Members that did not answer are added. */
+  /** Collects the members that did not answer. */
   unreached?: Set<PeerId> | undefined
-  /** Also gets the heads that are not a machine's last. */
+  /** Called for every head, including superseded ones. */
   onAny?: (head: Head) => void
 }
 
@@ -152,7 +153,7 @@ export class FolderRecords {
   readonly #mayConvert: MayConvert
   /** By key, the version that this peer wrote last. */
   readonly #versions = new Map<string, string>()
-  /** By key, heads of this peer that `tell` has replaced without having written them, until `heads` reports them. */
+  /** By key, the heads of this peer's earlier runs that `publishHead` has overwritten, until `heads` reports them. */
   readonly #replaced = new Map<string, Head[]>()
 
   constructor(records: RecordAccess, mayConvert: MayConvert = () => false) {
@@ -169,7 +170,7 @@ export class FolderRecords {
     return definitionOf(await this.#records.get(keyOf(name), options), this.#mayConvert)
   }
 
-  /** The same, and `unreached` if too few members answered to tell that it does not exist. */
+  /** Like `get`, but returns `unreached` if too few members answered to rule out that the folder exists. */
   async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
     const found = await this.#records.get(keyOf(name), options)
     return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found, this.#mayConvert)
@@ -181,8 +182,8 @@ export class FolderRecords {
   }
 
   /**
-   * In place of what had been read of it. What others have shared under this name meanwhile stays beside it: a folder whose id is
-   * gone would be closed where it is open.
+   * Replaces the version `before`. Concurrent definitions of this name stay as siblings, because a folder whose ID disappeared would
+   * be closed wherever it is open.
    */
   async set(
     name: string,
@@ -206,7 +207,7 @@ export class FolderRecords {
     await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
   }
 
-  /** None if it was never changed; several after concurrent changes. */
+  /** The folder's retention settings: none if they were never changed, several after concurrent changes. */
   async retention(ids: Iterable<string>, options: Abortable = {}): Promise<AuthoredRetention[]> {
     const found = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
     return found
@@ -273,7 +274,7 @@ export class FolderRecords {
     return renamed === 'unreached' ? undefined : true
   }
 
-  /** What all machines say that have it open. */
+  /** The latest head of each machine that has the folder open. */
   async heads(id: string, { signal, unreached, onAny }: HeadsOptions = {}): Promise<Head[]> {
     const found: Head[] = []
     for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) {
@@ -285,13 +286,13 @@ export class FolderRecords {
     return found
   }
 
-  /** True if a machine has said that it does not have the folder open any more. */
+  /** True if the machine has removed its head. */
   async hasClosed(id: string, peer: PeerId, options: Abortable = {}): Promise<boolean> {
     return isClosed(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
   }
 
-  /** Returns the heads of earlier runs that it has replaced. */
-  async tell(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
+  /** Publishes a head. Returns the heads of earlier runs that it has replaced. */
+  async publishHead(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
     const key = `${headPrefix}${id}/${head.peer}`
     const put = async (context: string | undefined) => {
       const written = await this.#records.put(key, encodeHead(head), {
@@ -302,7 +303,7 @@ export class FolderRecords {
       return written.siblings.length
     }
     if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
-    // What it said before a crash or a rollback would stand beside it for ever.
+    // A head from before a crash or a rollback would otherwise remain as a sibling forever.
     const found = await this.#records.get(key, options)
     const replaced = headsIn(found)
     this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
@@ -310,7 +311,7 @@ export class FolderRecords {
     return replaced
   }
 
-  /** True if every listing of the heads gets this machine's from itself, so that it can be written only then. */
+  /** True if this machine owns its head's record. Every listing then asks it, so it can delay the write until asked. */
   listsOwnHead(id: string, self: PeerId): boolean {
     return this.#records.isOwner(`${headPrefix}${id}/${self}`)
   }
@@ -319,7 +320,7 @@ export class FolderRecords {
     return this.#records.beforeListing(`${headPrefix}${id}/`, prepare)
   }
 
-  async untell(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
+  async removeHead(id: string, peer: PeerId, options: Abortable = {}): Promise<void> {
     await this.#records.remove(`${headPrefix}${id}/${peer}`, options)
   }
 
@@ -344,7 +345,9 @@ export class FolderRecords {
 
   async #grouped(id: string, { signal }: Abortable): Promise<string[]> {
     const pins = await Array.fromAsync(this.#all(prefixOfSet(id), signal), pinOf)
-    const kept = pins.filter((pin) => pin?.wishes.length).sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))
+    const kept = pins
+      .filter((pin) => pin?.pinRequests.length)
+      .sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))
     return kept.flatMap((pin) => pin?.group?.subject ?? []).filter(isCid)
   }
 
@@ -352,10 +355,7 @@ export class FolderRecords {
     await this.#records.put(pinnedPrefix + id, pinned.encode(cids), options)
   }
 
-  /**
-   * Calls back whenever a machine says something new of the folder, without a head if it has closed it; the returned function stops
-   * that.
-   */
+  /** Calls back for each new head, and without a head when a machine closes the folder. Returns a function that unsubscribes. */
   onHead(id: string, listener: (peer: PeerId, head: Head | undefined) => void): () => void {
     return this.#records.watch(`${headPrefix}${id}/`, (found) => {
       for (const head of headsIn(found).slice(0, 1)) listener(head.peer, head)
@@ -386,7 +386,7 @@ function keyOf(name: string): string {
   return folderPrefix + name.normalize('NFC')
 }
 
-/** What a machine said, the last first; what another one says in its name would count as a copy that nobody has. */
+/** A machine's heads, newest first. Those written by another machine are ignored: they could claim a copy that does not exist. */
 function headsIn(found: Found): Head[] {
   const peer = peerOf(found)
   const all = ownIn(found).flatMap(({ value }) =>

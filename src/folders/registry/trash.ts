@@ -1,21 +1,21 @@
-// Folders in the trash. A folder that was ended can be brought back for some days, with all its versions: for so long the machines that
-// had it open keep its state (left.ts), members keep their copies, and a record says what it was.
+// A removed ("ended") folder can be restored with all its versions during the trash period. Meanwhile the machines that
+// had it open keep its state (closed-folders.ts), members keep their copies, and a record describes it.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { times } from '../../core/times.ts'
-import type { Definition } from './definitions.ts'
 import { FoldersError } from '../errors.ts'
+import { keptState } from '../state/roots.ts'
+import type { Definition } from './definitions.ts'
 import type { FoldersDeps } from './folders-deps.ts'
 import type { FolderGuard } from './guard.ts'
 import type { Ended } from './records.ts'
-import { keptState } from '../state/roots.ts'
 
 export type EndOptions = Abortable & Partial<Pick<Ended, 'sparedMs'>>
 
 export const restorableMs = ({ sparedMs = 0 }: Ended): number => sparedMs + times.trashMs
 
-export class EndedFolders {
+export class FolderTrash {
   readonly #deps: FoldersDeps
   readonly #guard: FolderGuard
 
@@ -24,13 +24,13 @@ export class EndedFolders {
     this.#deps = deps
   }
 
-  /** Before it ends, since machines take back what they said of it then. */
+  /** Records a folder's last states. Call it before removing the folder, because machines then remove their heads. */
   async add({ name, ids, keepMs }: Definition, { sparedMs, ...options }: EndOptions): Promise<void> {
     const { records, store, clock } = this.#deps
     const states = new Set<string>()
     for (const id of ids) {
-      const told = (await records.heads(id, options)).map(({ root }) => root)
-      for (const state of [keptState(store.pins, id), ...told, ...(await records.kept([id], options))])
+      const published = (await records.heads(id, options)).map(({ root }) => root)
+      for (const state of [keptState(store.pins, id), ...published, ...(await records.kept([id], options))])
         if (state) states.add(state.toString())
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
@@ -38,7 +38,7 @@ export class EndedFolders {
     if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
   }
 
-  /** Moves the spared folders of this name to the trash now, and returns their IDs. */
+  /** Ends the grace period (`sparedMs`) of removed folders with this name, and returns their IDs. */
   async stopSparing(name: string, options: Abortable): Promise<string[]> {
     const { records, clock } = this.#deps
     const spared = (await this.list(options)).filter((one) => one.name === name.normalize('NFC') && one.sparedMs)
@@ -47,7 +47,7 @@ export class EndedFolders {
     return spared.flatMap(({ ids }) => ids)
   }
 
-  /** Those that can be brought back, the last one first. */
+  /** The folders that can be restored, newest first. */
   async list(options: Abortable): Promise<Ended[]> {
     const { records, pins } = this.#deps
     const all = await records.ended(options)
@@ -56,7 +56,10 @@ export class EndedFolders {
       .sort((a, b) => b.atMs - a.atMs)
   }
 
-  /** It can be opened again. No machine does that by itself: other things may be at its path by now. Throws FOLDER_EXISTS and ROLE_REFUSED. */
+  /**
+   * Restores a removed folder. No machine reopens it automatically, because its path may have other files by now.
+   * Throws FOLDER_EXISTS and ROLE_REFUSED.
+   */
   async restore(ended: Ended, options: Abortable): Promise<void> {
     const { records, pins } = this.#deps
     const { name, ids, keepMs, states } = ended
@@ -66,7 +69,7 @@ export class EndedFolders {
       throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' by now; it would have to end first`)
     if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
     for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
-    // Whoever opens it takes these in, also where it never was.
+    // Any machine that opens the folder merges these states, even if it never had the folder.
     await records.setPinned(ids[0]!, states, options)
     for (const state of states) await pins.restore(CID.parse(state), options)
     for (const id of ids) await pins.pool.restore(id, options)

@@ -1,16 +1,17 @@
-// Folders that were open when the peer stopped and cannot be opened now, as when their disk is mounted after the start. They stay
-// expected: each is reported, and tried again until it opens or the user closes it.
+// Folders that were open when the peer stopped and cannot be opened now, as when their disk is mounted after the start.
+// Each is reported, and retried until it opens or the user closes it.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { FoldersError } from '../errors.ts'
-import type { FoldersDeps } from './folders-deps.ts'
+import { folderLimits } from '../limits.ts'
 import { OpenFolder } from '../open/open-folder.ts'
+import { isStateLost, withoutState } from '../state/start-over.ts'
+import type { FoldersDeps } from './folders-deps.ts'
 import { type OpenFolderOptions, whereIs } from './open-options.ts'
 import { openRows } from './open-rows.ts'
-import { isStateLost, withoutState } from '../state/start-over.ts'
 
 export type Unopened = Pick<OpenFolderOptions, 'id' | 'name'> & { why: string }
 
@@ -45,7 +46,7 @@ export class UnopenedFolders implements Worker {
     return this.#byName.get(name.normalize('NFC'))
   }
 
-  /** Throws FOLDER_PAUSED if this folder is one of them. */
+  /** Throws FOLDER_PAUSED if the folder of this name could not be opened. */
   refuse(name: string): void {
     const { why } = this.get(name) ?? {}
     if (why !== undefined)
@@ -85,7 +86,7 @@ export class UnopenedFolders implements Worker {
     if (this.#byName.size === 0) return { next: 'never' }
     return {
       next: 'later',
-      delayMs: backOffMs(++this.#attempts, { firstMs: times.folderBusyMs, mostMs: times.folderAgainMs }),
+      delayMs: backOffMs(++this.#attempts, { firstMs: times.folderBusyMs, mostMs: folderLimits.retryMs }),
     }
   }
 }

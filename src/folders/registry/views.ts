@@ -2,11 +2,11 @@
 // that the machine keeps or publishes. It is dropped when it has been idle for a while, and after a restart.
 import { sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
-import type { Definition } from './definitions.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import { OpenFolder, type OpenFolderDeps, viewStateId } from '../open/open-folder.ts'
 import { dropState } from '../state/roots.ts'
+import type { Definition } from './definitions.ts'
 
 /** A folder that stays readable until this is disposed of. */
 export interface FolderHandle extends Disposable {

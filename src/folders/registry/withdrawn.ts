@@ -1,11 +1,13 @@
-// Before a machine meets another cluster, the definitions of its folders are taken out of its records. Otherwise they would arrive
-// beside those of the same names, and a member of 0.2.0 would merge the folders. folder-names.ts publishes them again.
+// Before a machine joins another cluster, the definitions of its folders are moved out of its records. Otherwise they
+// would become siblings of that cluster's definitions with the same names, and a member that runs potluck 0.2.0 would
+// merge the folders. folder-names.ts publishes them again.
+
+import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { count, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
-import { deleteLocalRecords, localRecords } from '../../content/records/local-records.ts'
-import { type Definition, definitionOf, folderPrefix } from './definitions.ts'
 import { invalid } from '../errors.ts'
+import { type Definition, definitionOf, folderPrefix } from './definitions.ts'
 
 const withdrawn = row('withdrawn folder', {
   name: text('name', limits.recordKeyBytesMax),
@@ -22,7 +24,7 @@ export function locallyDefined(records: Table): Definition[] {
   return found.filter((one): one is Definition => one?.isEnded === false)
 }
 
-/** The records must not be open. Can be repeated after a crash. */
+/** Moves the definitions into `folders`. No running peer may use `records`. It can be repeated after a crash. */
 export async function withdrawFolders({ records, folders }: { records: Table; folders: Table }): Promise<void> {
   for (const { name, ids, keepMs } of locallyDefined(records)) {
     await folders.write([{ put: prefix + name, value: rows.encode({ name, ids: [...ids], keepMs }) }])

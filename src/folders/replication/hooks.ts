@@ -1,5 +1,5 @@
-// Answers the questions of replication that need a folder's map or records.
-// src/content/pins/folder-set.ts documents them.
+// The callbacks through which the pin layer queries a folder's map and records during replication. `FolderHooks`
+// documents them.
 import { CID } from 'multiformats/cid'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import type { FolderHooks } from '../../content/pins/folder-set.ts'
@@ -11,8 +11,8 @@ import { Nodes } from '../map/nodes.ts'
 import { idOf, withEntries, withoutEntries } from '../map/snapshots.ts'
 import { withBucket } from '../map/trees.ts'
 import type { State } from '../map/types.ts'
-import { ReleaseIntent } from '../versions/release-intent.ts'
 import { readState } from '../state/state.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
 import { releaseStatePins } from './legacy.ts'
 import { searchLostFiles } from './lost-files.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
@@ -47,7 +47,7 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
     basisOf: (state: State) => encodeState({ ...withBucket(withEntries(state, []), undefined), top: undefined }),
     includes(state: State, basis) {
       try {
-        // An empty basis belongs to a manifest that was lost.
+        // A basis is a state without its trees (see `basisOf`). It is empty if the group's manifest was lost.
         return basis.length === 0 || includes(state, decodeState(basis))
       } catch {
         return false

@@ -1,6 +1,7 @@
-// The adapter for clusters with a member of release e252ece, which knows no groups. Each machine with the folder open fetches
-// all versions and says so in its head; while too few have, the first of them pins whole states on other members. None of this
-// runs once every member is upgraded: `releaseStatePins` then ends those pins, after the folder's groups are proven.
+// The adapter for clusters in which a member runs potluck at commit e252ece, which predates groups. Each machine with
+// the folder open fetches all versions and says so in its head. While too few have, the online one with the lowest peer
+// ID pins whole states on other members. Once every member is upgraded and the folder's groups are proven,
+// `releaseStatePins` ends those pins.
 
 import { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../api/pins.ts'
@@ -8,14 +9,14 @@ import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import { limits } from '../../core/limits.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
 import type { MeasuredDag } from '../../content/files/read/dag.ts'
 import { Seen } from '../../content/files/read/dag.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import { causeOf } from '../../content/pins/shortage.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
 import { contentsSince } from '../map/contents.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
@@ -27,26 +28,28 @@ import type { FolderMode } from '../types.ts'
 interface KeptFolder {
   readonly state: SharedState
   readonly options: { name: string; id: string; mode: FolderMode; keepMs: number }
-  /** What the other machines that have it open said last. */
+  /** The latest heads of the other machines that have the folder open. */
   readonly others: readonly Head[]
 }
 
-export interface KeepingDeps {
+export interface LegacyReplicationDeps {
   store: StateDeps['store']
   membership: Membership
   records: FolderRecords
   pins: Pick<Pins, 'pin' | 'unpin' | 'status' | 'awayMs'>
-  /** Bytes of all blocks; with an `earlier` state, perhaps some more. */
+  /** The size of all blocks of a state. With an `earlier` measurement, the result may be an overestimate. */
   measure: (cid: CID, options?: Abortable & { earlier?: MeasuredDag }) => Promise<number>
-  /** Copies that there shall be now. */
+  /** The number of copies that is currently required. */
   copies: () => number
   clock: Clock
 }
 
-/** Fetches what is missing of the present state, that of versions too. Throws what fetching throws, after it has tried all. */
+/**
+ * Fetches the missing content of the current state, including versions. Tries every batch, then throws the first error.
+ */
 export async function completeState(
   state: SharedState,
-  { store, clock }: Pick<KeepingDeps, 'store' | 'clock'>,
+  { store, clock }: Pick<LegacyReplicationDeps, 'store' | 'clock'>,
   { signal }: Abortable = {},
 ): Promise<void> {
   const { cid, roots, state: present } = state
@@ -65,18 +68,18 @@ export async function completeState(
   for await (const content of contentsSince(state.nodes, before, present)) {
     await breaks.due({ signal })
     if (seen.add(content)) missing.push(content)
-    if (missing.length >= limits.folderFetchedTogether) await bringAll()
+    if (missing.length >= folderLimits.fetchedTogether) await bringAll()
   }
   await bringAll()
   if (failure) throw failure
-  // A later state may have let go of some of it.
+  // Mark the state as whole only if it is still current: a later state may have released some of its blocks.
   await state.between(async () => (state.cid === cid ? await roots.keepWhole(cid) : undefined))
 }
 
-/** True if, with this machine, as many as there shall be copies are here and say that they have all that a state has seen. */
+/** True if enough online machines, counting this one, report a whole copy that includes `state`. */
 export async function hasWholeCopies(
   { others }: KeptFolder,
-  { store, copies, pins }: KeepingDeps & { pins: Pick<Pins, 'pool'> },
+  { store, copies, pins }: LegacyReplicationDeps & { pins: Pick<Pins, 'pool'> },
   state: State,
 ): Promise<boolean> {
   const provers: PeerId[] = []
@@ -87,10 +90,10 @@ export async function hasWholeCopies(
   return await pins.pool.groups.areJustified([{ provers, needed: copies() - 1 }])
 }
 
-/** The copies of a folder by what heads and the pin of its state say. */
+/** The replication status of a folder, derived from the heads and from the pin of its state. */
 export async function legacyStatus(
   { state, others }: KeptFolder,
-  deps: KeepingDeps,
+  deps: LegacyReplicationDeps,
   { signal }: Abortable,
 ): Promise<Replication> {
   const { membership, pins } = deps
@@ -98,7 +101,7 @@ export async function legacyStatus(
   const { cid, roots } = state
   const able = membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   const needed = Math.max(Math.min(2, deps.copies()), Math.min(deps.copies(), able.length))
-  // Who is away for days may be lost.
+  // A machine that has been offline for days may be lost, and does not count.
   const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
   const having = new Set([...(roots.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
@@ -111,7 +114,7 @@ export async function legacyStatus(
   const counts = { wanted: deps.copies(), copies: holders.length, copiesWithAway, holders, groups: 0 }
   if (holders.length >= needed) return { ...counts, state: 'safe' }
   const late = expected.filter((head) => !hasAll(head))
-  // What is new is given to whoever is here within half a minute.
+  // If a member is available, `LegacyStatePinner` will pin the new state on it within half a minute.
   const isFree = ({ peer, liveness }: (typeof able)[number]): boolean =>
     liveness === 'alive' && peer !== self && !others.some((head) => head.peer === peer)
   const isGiven = !pin && having.size < needed && (able.some(isFree) || (others.length === 0 && able.length > 1))
@@ -128,7 +131,7 @@ export async function legacyStatus(
 /** Ends the pins of states that this machine's state includes. The caller has checked that the groups are proven. */
 export async function releaseStatePins(
   { state }: KeptFolder,
-  { records, pins }: KeepingDeps,
+  { records, pins }: LegacyReplicationDeps,
   id: string,
   options: Abortable,
 ): Promise<void> {
@@ -145,26 +148,26 @@ export async function releaseStatePins(
   if (left.length < pinned.length) await records.setPinned(id, left, options)
 }
 
-/** The last state that was measured, and what all of one took when it was last looked at. */
+/** The last measured state, with the result and the time of the last full measurement. */
 interface Measured extends MeasuredDag {
   wholeBytes: number
   atMs: number
 }
 
-/** States that members keep at a time, while they fetch the last ones. */
-const pinnedMost = 16
+/** The most states that are pinned at once while members are still fetching the latest ones. */
+const pinnedStatesMax = 16
 
-/** Has members that do not have the folder open keep copies. */
-export class Copying implements Worker {
+/** Pins the folder's state on members that do not have it open, to make up the required copies. */
+export class LegacyStatePinner implements Worker {
   readonly name: string
-  readonly #deps: KeepingDeps
+  readonly #deps: LegacyReplicationDeps
   readonly #folder: KeptFolder
-  /** Monotonic time since when all machines that have the folder open have been here. */
+  /** The monotonic time since which all machines that have the folder open have been online. */
   #togetherSinceMs: number | undefined
   #doing = 'about to look how many copies there are'
   #measured: Measured | undefined
 
-  constructor(folder: KeptFolder, deps: KeepingDeps) {
+  constructor(folder: KeptFolder, deps: LegacyReplicationDeps) {
     this.name = `copies of folder ${folder.options.name}`
     this.#folder = folder
     this.#deps = deps
@@ -177,34 +180,35 @@ export class Copying implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, pins, copies } = this.#deps
     const { state, options } = this.#folder
-    const later: StepResult = { next: 'later', delayMs: times.folderCopiesEveryMs }
+    const later: StepResult = { next: 'later', delayMs: folderLimits.copiesEveryMs }
     const { cid } = state
     const areReliable = this.#areReliable()
     // A folder that was shared a moment ago gets its copies soon.
-    if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: times.folderAgainMs }
+    if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: folderLimits.retryMs }
     const machines = this.#machines(cid)
     if (!this.#isFirst(machines)) return later
     const pinned = await records.pinned(options.id, { signal })
-    const recent = pinned.slice(-pinnedMost)
+    const recent = pinned.slice(-pinnedStatesMax)
     const kept = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
-    // It would have to move again each night. It follows the folder meanwhile: nobody goes on keeping what has been purged.
+    // Keep the extra copies while machines tend to sleep, or they would be transferred again each night. They follow
+    // the current state meanwhile, so that purged content is released.
     const before = areReliable ? 0 : Math.min(kept.at(-1)?.copies ?? 0, copies() - 1, this.#free())
     const missing = Math.max(0, copies() - machines.length, before)
     this.#doing = `${machines.length} machines have it open${missing > 0 ? `, and members keep ${missing} more copies` : ''}`
     const now = cid.toString()
     const isMissing = missing > (kept[recent.indexOf(now)]?.copies ?? 0)
     const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
-    // One that members have takes the place of all before it: a folder may change all the time, and the present state never be held.
+    // A held state replaces all earlier ones. In a folder that changes constantly, the current state may never be held.
     const held = recent[kept.findLastIndex(isHeld)]
     const old = missing === 0 ? [...pinned] : pinned.slice(0, held === undefined ? 0 : pinned.indexOf(held))
-    if (isMissing && pinned.length - old.length >= pinnedMost) old.push(pinned.at(-1)!)
+    if (isMissing && pinned.length - old.length >= pinnedStatesMax) old.push(pinned.at(-1)!)
     const left = pinned.filter((root) => !old.includes(root))
     for (const root of old) await pins.unpin(CID.parse(root), { isFinal: true, isAutomatic: true, signal })
     if (old.length > 0) await records.setPinned(options.id, left, { signal })
     if (!isMissing) return later
-    // First written down: whoever goes on after a crash ends what is not needed.
+    // Record the pin before making it, so that the machine that continues after a crash can remove it.
     await records.setPinned(options.id, [...new Set([...left, now])], { signal })
-    // Who has it open and not all of it yet is fetching it anyway.
+    // Exclude the machines that have the folder open: they fetch all of it anyway.
     const others = [...new Set([...machines, ...this.#folder.others.map(({ peer }) => peer)])]
     const series = { name: options.id, others }
     const sizeBytes = await this.#measure(cid, { signal })
@@ -213,8 +217,9 @@ export class Copying implements Worker {
   }
 
   /**
-   * Never less than a state takes with all its versions: members refuse what is larger than they were told. Of a later state only what
-   * is new is looked at, until that has added up, or versions may have been forgotten.
+   * An upper bound on the size of a state with all its versions, since members refuse a pin that is larger than
+   * announced. Only the additions since the last state are measured, until they exceed an eighth of the size or
+   * versions may have expired.
    */
   async #measure(cid: CID, options: Abortable): Promise<number> {
     const { clock, measure } = this.#deps
@@ -228,7 +233,7 @@ export class Copying implements Worker {
           return dagBytes
         }
       } catch {
-        // What the last state was made of may be gone.
+        // The blocks of the last measured state may have been collected.
         options.signal?.throwIfAborted()
       }
     const dagBytes = await measure(cid, options)
@@ -237,14 +242,14 @@ export class Copying implements Worker {
   }
 
   /**
-   * Those that have all of this state or will in a moment, this one included. Who has been away for some time has nothing of what
-   * is newer; as many of them count all the same as nobody could take the place of, and after some days none does.
+   * The machines that have all of this state or soon will, including this one. A machine that has been offline for a
+   * while lacks the newer changes. It counts only if no other member could replace it, and not at all after some days.
    */
   #machines(cid: CID): PeerId[] {
     const { membership, pins, copies } = this.#deps
     const { self } = membership
     const counted = this.#folder.others.filter(({ peer, isWhole }) => isWhole && pins.awayMs(peer) < times.folderAwayMs)
-    const isLate = ({ peer, root }: Head) => pins.awayMs(peer) >= times.folderLateMs && !root.equals(cid)
+    const isLate = ({ peer, root }: Head) => pins.awayMs(peer) >= folderLimits.lateMs && !root.equals(cid)
     const { late = [], prompt = [] } = Object.groupBy(counted, (head) => (isLate(head) ? 'late' : 'prompt'))
     const irreplaceable = Math.max(0, copies() - (1 + prompt.length) - this.#free())
     return [self, ...[...prompt, ...late.slice(0, irreplaceable)].map(({ peer }) => peer)]
@@ -257,7 +262,10 @@ export class Copying implements Worker {
     return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !isOpen.has(peer)).length
   }
 
-  /** True once nobody who has it open was away for some days. Before, members keep as many copies as they did while one slept. */
+  /**
+   * True once all machines with the folder open have been online for some days. Until then, members keep as many copies
+   * as they did while one was asleep.
+   */
   #areReliable(): boolean {
     const { pins, clock } = this.#deps
     const nowMs = clock.monotonicMs()

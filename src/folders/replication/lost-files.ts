@@ -1,12 +1,12 @@
-// Names the files and counts the versions of a folder that no member who is here can give completely.
+// Lists the files, and counts the versions, of a folder that the online members cannot supply completely.
 // It walks the whole map.
 import type { LostFiles } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
-import { limits } from '../../core/limits.ts'
 import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import type { Losses } from '../../content/pins/folder-set.ts'
+import { limits } from '../../core/limits.ts'
 import { keptIn } from '../map/contents.ts'
 import { rowsAt } from '../map/paths.ts'
 import type { SharedState } from '../state/state.ts'

@@ -1,17 +1,18 @@
-// Which machines get a small edit by a push, and whether their receipts let the groups wait for a checkpoint. Pure.
+// Chooses the machines to which a small edit is pushed (sent directly), and decides whether adding it to the groups may
+// then wait for the next checkpoint, which adds many edits together. Pure.
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { folderLimits } from '../limits.ts'
 
 export interface PushSituation {
   self: PeerId
-  /** With this machine. */
+  /** All members, including this machine. */
   members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'capacity'>[]
   /** The other machines whose heads say that they accept pushes. */
   accepting: ReadonlySet<PeerId>
   /** Machines that can read an edit only from the groups unless it is pushed: those that have a private folder open. */
   dependent: ReadonlySet<PeerId>
-  /** Of any group of the folder. */
+  /** The machines that hold any group of the folder. */
   holders: ReadonlySet<PeerId>
   copies: number
 }
@@ -22,7 +23,10 @@ export interface PushPlan {
   reachesAll: boolean
 }
 
-/** Undefined if an append could make a copy on a machine that the push would not reach. */
+/**
+ * Undefined if the edit must be grouped at once, because that could make a copy on a machine that a push would not
+ * reach.
+ */
 export function planPush({
   self,
   members,

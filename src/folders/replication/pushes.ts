@@ -1,6 +1,7 @@
-// Sends a small edit of a directory to the other machines in one staging request, and receives theirs. While every holder has
-// given a receipt for each edit, the groups wait for a checkpoint. A receipt only permits that delay: it never counts as a proven
-// copy. Any other change, a missing receipt, a change of the members or a listing of the heads ends the delay.
+// Pushes a small edit of a directory to the other machines in one request, and receives theirs. While every holder has
+// given a receipt for each edit, adding the edits to the groups waits for a checkpoint, which adds them together. A
+// receipt only permits that delay: it never counts as a proven copy. Any other change, a missing receipt, a change of
+// the members or a listing of the heads ends the delay.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -8,9 +9,9 @@ import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
+import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { nodesSince } from '../commits/stagers.ts'
 import { type StageRequest, stageAnswers, stageRequests } from '../commits/staging.ts'
 import { folderLimits } from '../limits.ts'
@@ -21,7 +22,7 @@ import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 /** The pushed edits since the last checkpoint. */
 interface Series {
-  /** Pushed by this machine, which then takes the checkpoint. */
+  /** The bytes that this machine has pushed. As their author, it is responsible for the checkpoint. */
   sentBytes: number
   isAuthor: boolean
   /** Pushes without all their receipts. */
@@ -30,7 +31,7 @@ interface Series {
 }
 
 export class Pushes implements AsyncDisposable {
-  /** Told when the groups and the head may not wait any longer. */
+  /** Notified when grouping and publishing the head must not be delayed any longer. */
   readonly due: Listeners<void>
   readonly #folder: OwningFolder
   readonly #deps: ReplicationDeps
@@ -54,12 +55,14 @@ export class Pushes implements AsyncDisposable {
     this.#scope.defer(set.onCovered(() => void (set.covered?.equals(folder.state.cid) && this.#end())))
   }
 
-  /** Only a state with all versions keeps the pushed content. */
+  /**
+   * True if this machine accepts pushes. It must keep all versions, or its state would not protect the pushed content.
+   */
   get accepts(): boolean {
     return this.#isEnabled && this.#folder.state.roots.keeps === 'all'
   }
 
-  /** Custody protects only what is in groups, so restricted roles exclude pushes. */
+  /** Pushes are off in a cluster with restricted roles, because custody protects only the blocks in groups. */
   get #isEnabled(): boolean {
     const { options, access } = this.#folder
     const { staging, rights } = this.#deps
@@ -84,7 +87,10 @@ export class Pushes implements AsyncDisposable {
     return this.delaysGroups || this.#checkpointing !== undefined
   }
 
-  /** Returns the receipt, when the pushed state is this machine's and its blocks are durable. Throws DISK_FULL and FOLDER_INVALID. */
+  /**
+   * Merges a pushed edit. Returns a receipt if the pushed state is now this machine's state and its blocks are durable.
+   * Throws DISK_FULL and FOLDER_INVALID.
+   */
   async receive(
     { edit, blocks, contentBytes }: StageRequest,
     from: PeerId,
@@ -99,7 +105,7 @@ export class Pushes implements AsyncDisposable {
     await state.joinPushed(edit.state, verified, { signal })
     await this.#set.recognize(verified, { signal })
     if (this.#isClosed || !edit.state.equals(state.cid)) return undefined
-    // Its head may have come first.
+    // The author's head may have arrived first, in which case the merge has not started a series.
     if (!this.#series && !this.#set.covered?.equals(state.cid)) this.#extend({ isAuthor: false })
     return edit.state
   }
@@ -127,7 +133,7 @@ export class Pushes implements AsyncDisposable {
     if (this.#checkpointing === checkpointing) this.#checkpointing = undefined
   }
 
-  /** Call it while the folder's workers still run. */
+  /** Takes a last checkpoint if one is needed, so call it while the folder's workers still run. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     await this.#scope.close()
@@ -135,7 +141,10 @@ export class Pushes implements AsyncDisposable {
     this.#end()
   }
 
-  /** Others read a private folder only from its groups, so this machine may be the last that can pass on a pushed edit. */
+  /**
+   * True if a private folder's state is not grouped yet. Other machines read it only from the groups, so this machine
+   * may be the last that can pass on a pushed edit.
+   */
   get #hasUnreadableState(): boolean {
     return this.#set.isSealed && this.accepts && this.#set.covered?.equals(this.#folder.state.cid) === false
   }
@@ -169,7 +178,7 @@ export class Pushes implements AsyncDisposable {
     const hasBase = series
       ? series.unanswered < folderLimits.pushesWaitingMax && series.sentBytes < folderLimits.checkpointBytes
       : this.#set.covered?.equals(before.cid) === true
-    // Members of release e252ece count whole states.
+    // `roots.whole` is set while members that predate groups rely on copies of whole states (legacy.ts).
     const isOrdinary = this.#folder.isKnown === true && !this.#folder.state.roots.whole && !mayHaveLocks(after.state)
     const isSmall = contentBytes <= folderLimits.pushBytesMax && before.state.form === after.state.form
     return this.#isEnabled && hasBase && isOrdinary && isSmall
@@ -201,7 +210,10 @@ export class Pushes implements AsyncDisposable {
     series.unanswered--
   }
 
-  /** The next edit destroys the content of a lean file, and the checkpoint needs it. The root of the write keeps it until then. */
+  /**
+   * Copies a lean file's content into the store: the checkpoint needs it, and the next edit would destroy it. The root
+   * of the write protects the copy until then.
+   */
   async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
     if (blocks.length === 0) return
     const { store, headroom } = this.#deps
@@ -212,7 +224,10 @@ export class Pushes implements AsyncDisposable {
     await writer.flush()
   }
 
-  /** An author counts from its first edit. A receiver counts from the last, so that it adopts only what a lost author has left. */
+  /**
+   * Starts or continues a series. An author's checkpoint timer runs from its first edit. A receiver's restarts with
+   * each edit, so that it takes over only if the author is lost.
+   */
   #extend({ isAuthor }: { isAuthor: boolean }): Series {
     this.#series ??= { sentBytes: 0, isAuthor: false, unanswered: 0, cancelTimer: () => {} }
     const series = this.#series
@@ -227,6 +242,6 @@ export class Pushes implements AsyncDisposable {
     if (!this.#series) return
     this.#series.cancelTimer()
     this.#series = undefined
-    this.due.tell()
+    this.due.emit()
   }
 }

@@ -1,5 +1,5 @@
 // Replication of one folder: the workers that put its blocks into groups, and what is proven about their copies.
-// It is the only part of an open folder that talks to the pins. replication/legacy.ts serves members of release e252ece.
+// legacy.ts provides the fallback for members that run a potluck without groups.
 
 import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
@@ -7,36 +7,39 @@ import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import { times } from '../../core/times.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { type Scans, whileScanning } from '../../content/pins/safety/verdict.ts'
+import { times } from '../../core/times.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
 import type { Head } from '../registry/records.ts'
-import { hooksOf } from './hooks.ts'
-import { Copying, completeState, hasWholeCopies, legacyStatus } from './legacy.ts'
-import { Pushes } from './pushes.ts'
-import type { OwningFolder, ReplicationDeps } from './types.ts'
 import { HistoryBudget } from '../space/budget.ts'
 import { readState } from '../state/state.ts'
 import { VersionExpiry } from '../versions/expiry.ts'
+import { hooksOf } from './hooks.ts'
+import { completeState, hasWholeCopies, LegacyStatePinner, legacyStatus } from './legacy.ts'
+import { Pushes } from './pushes.ts'
+import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 export class FolderReplication implements AsyncDisposable {
   /** They must not run while the folder is paused. */
   readonly workers: readonly Worker[]
   readonly set: FolderSet
   readonly pushes: Pushes
+  readonly upgrades: ReplicationDeps['pins']['pool']['upgrades']
+  /** Undefined for a view, and without write access. */
+  readonly expiry: VersionExpiry | undefined
   readonly #deps: ReplicationDeps
   readonly #folder: OwningFolder
   readonly #scope = new Scope()
-  /** Monotonic time since when holding has waited for the disk. */
+  /** The monotonic time since which fetching replicas has been waiting for the disk's own fetches. */
   #yieldingSinceMs: number | undefined
   #hadFiles = false
-  /** Whole copies count until the groups have been proven once. */
+  /** While true, legacy whole copies still count. That ends when the groups have been proven once. */
   #isMigrating: boolean
-  /** Many set-aside files ask in a row. */
+  /** Cached, because `isSafe` is called for many set-aside files in a row. */
   #lastProof: { key: string; atMs: number; isProven: Promise<boolean> } | undefined
 
   constructor(folder: OwningFolder, deps: ReplicationDeps) {
@@ -50,15 +53,18 @@ export class FolderReplication implements AsyncDisposable {
     this.#isMigrating = folder.state.roots.whole !== undefined && !this.set.isSealed
     if (!isView && folder.access !== 'none')
       this.#scope.use(pool.gate(id, (signal, isLarge) => this.#mayFetch(signal, isLarge)))
-    folder.state.mayUpgrade = () => this.set.isSealed || pool.upgrades.pending().length === 0
-    folder.state.requireUpgraded = (feature, options) => pool.upgrades.requireForm3(feature, options)
-    folder.state.longNamesRefusal = (options) => pool.upgrades.longNamesRefusal(options)
-    const expiry =
-      folder.access === 'write' && !isView ? [new VersionExpiry(folder, deps), new HistoryBudget(folder, deps)] : []
+    this.upgrades = pool.upgrades
+    this.expiry = folder.access === 'write' && !isView ? new VersionExpiry(folder, deps) : undefined
+    const expiry = this.expiry ? [this.expiry, new HistoryBudget(folder, deps)] : []
     this.workers = [this.set.worker, ...expiry, this.#legacyWorker()]
   }
 
-  /** What this machine tells the others about its copy. */
+  /** True while every machine that reads the folder can read form 2 of the map. */
+  get mayUpgrade(): boolean {
+    return this.set.isSealed || this.upgrades.pending().length === 0
+  }
+
+  /** The fields of this machine's head that describe its copy. */
   head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'> {
     const { isWhole, keeps } = this.#folder.state.roots
     return {
@@ -74,12 +80,12 @@ export class FolderReplication implements AsyncDisposable {
     if (this.set.isSealed) this.#scope.defer(this.set.onCovered(listener))
   }
 
-  /** Other machines can fetch the state of a private folder only from its groups. */
+  /** Resolves when other machines can fetch the current state: at once, or for a private folder once it is grouped. */
   untilFetchable(signal: AbortSignal): Promise<void> {
     return this.set.isSealed ? this.untilGrouped(signal) : Promise.resolve()
   }
 
-  /** The locks of the state have been announced by then. */
+  /** Resolves when the current state is in the groups. Its locks have been announced by then. */
   async untilGrouped(signal: AbortSignal): Promise<void> {
     if (this.pushes.delaysGroups) await this.requestCheckpoint({ signal })
     const { cid } = this.#folder.state
@@ -92,8 +98,9 @@ export class FolderReplication implements AsyncDisposable {
   }
 
   /**
-   * An edit destroys the content of a lean file. This copies into the store what no holder has proven yet, as far as some machine
-   * that is here has it. Throws DISK_FULL, TIMED_OUT if the state is not grouped, and what fetching throws.
+   * Copies content that no holder has proven yet into the store, since an edit destroys the content of a lean file.
+   * Skips blocks that no online machine has. Throws DISK_FULL, TIMED_OUT if the state is not grouped, and fetch
+   * errors.
    */
   async secureContent(signal: AbortSignal): Promise<void> {
     const { store, clock, headroom } = this.#deps
@@ -120,7 +127,7 @@ export class FolderReplication implements AsyncDisposable {
     const checked = covered && (await readState(store, covered).catch(() => undefined))
     if (!checked || !includes(checked, state)) return false
     const [key, atMs] = [covered.toString(), clock.monotonicMs()]
-    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= times.folderEchoMs)
+    if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs)
       this.#lastProof = { key, atMs, isProven: this.set.isProvenElsewhere().catch(() => false) }
     return await this.#lastProof.isProven
   }
@@ -140,12 +147,12 @@ export class FolderReplication implements AsyncDisposable {
 
   async status(options: Abortable = {}): Promise<Replication> {
     if (this.pushes.awaitsCheckpoint) await this.requestCheckpoint(options)
-    // A scan that ends meanwhile may have added files that the verdict is not about.
+    // Read this first: a scan that ends meanwhile may add files that the status does not cover.
     const scans = this.#scans
     return whileScanning(await this.#statusOfState(options), scans)
   }
 
-  /** The first scans, here or on a machine that answers, which may still find files that the state lacks. */
+  /** The initial scans in progress, here or on an online machine. They may still find files that the state lacks. */
   get #scans(): Scans {
     const { disk, others } = this.#folder
     const { state, failure } = disk.status()
@@ -174,20 +181,23 @@ export class FolderReplication implements AsyncDisposable {
     return this.#scope.close()
   }
 
-  /** The files that people wait for go first. They are most of what is missing, and are not fetched twice. */
+  /** Lets the disk fetch first: users wait for its files, which are most of the missing blocks and are then not fetched twice. */
   async #mayFetch(signal: AbortSignal, isLarge = false): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder
     if (options.isPaused) throw new FoldersError('FOLDER_PAUSED', `the folder '${options.name}' is paused there`)
     while (disk.isFetching || (isLarge && this.#awaitsFirstFiles)) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
-      if (clock.monotonicMs() - this.#yieldingSinceMs >= times.folderDiskFirstMs) return
-      await sleep(clock, times.folderDiskLookMs, signal)
+      if (clock.monotonicMs() - this.#yieldingSinceMs >= folderLimits.diskFirstMs) return
+      await sleep(clock, times.folderDiskPollMs, signal)
     }
     this.#yieldingSinceMs = undefined
   }
 
-  /** The groups of a private folder come before its state. Fetched first, they would be stored encrypted and then once more. */
+  /**
+   * True until the disk of a private folder starts fetching. The groups are known before the state; if they were
+   * fetched first, the content would be stored twice, encrypted and as plaintext.
+   */
   get #awaitsFirstFiles(): boolean {
     const { state, options } = this.#folder
     if (!this.set.isSealed || options.path === undefined || this.#hadFiles) return false
@@ -196,7 +206,10 @@ export class FolderReplication implements AsyncDisposable {
     return !this.#hadFiles
   }
 
-  /** A member that has only just joined is not known to be upgraded, but changes nothing until it is known not to be. */
+  /**
+   * True if whole copies are needed for an outdated member. A new member whose potluck version is still unknown does
+   * not count.
+   */
   get #isLegacy(): boolean {
     const { upgrades } = this.#deps.pins.pool
     const isNeeded = !this.set.isActive || upgrades.pending().some((peer) => upgrades.isOutdated(peer))
@@ -210,16 +223,16 @@ export class FolderReplication implements AsyncDisposable {
   #legacyWorker(): Worker {
     const { state, options } = this.#folder
     const { clock } = this.#deps
-    const copying = new Copying(this.#folder, this.#deps)
+    const copying = new LegacyStatePinner(this.#folder, this.#deps)
     let pinAtMs = Number.NEGATIVE_INFINITY
     let failure: string | undefined
     const step = async (signal: AbortSignal): Promise<StepResult> => {
       if (this.#isLegacy) this.#isMigrating = true
       else if (this.#isMigrating) this.#isMigrating = !(this.set.covered && (await this.set.makesRedundant({ signal })))
       if (!this.#countsWhole) {
-        // It would keep what is purged from now on.
+        // Release the root of the whole copy, or it would keep versions that are purged from now on.
         if (state.roots.whole) await state.between(() => state.roots.keepWhole(undefined))
-        return whileActive(times.folderAgainMs)
+        return whileActive(folderLimits.retryMs)
       }
       if (!state.roots.isWhole) await this.#mayFetch(signal)
       failure = await completeState(state, this.#deps, { signal }).then(() => undefined, sentenceOf)
@@ -228,7 +241,7 @@ export class FolderReplication implements AsyncDisposable {
         const result = await copying.step(signal)
         pinAtMs = clock.monotonicMs() + (result.next === 'later' ? result.delayMs : 0)
       }
-      return { next: 'later', delayMs: times.folderAgainMs }
+      return { next: 'later', delayMs: folderLimits.retryMs }
     }
     const status = (): string =>
       !this.#isLegacy

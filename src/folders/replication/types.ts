@@ -2,18 +2,18 @@
 // Types only; they are structural, so that the folder can own its replication without an import cycle.
 
 import type { Log } from '../../base/log.ts'
+import type { ReplicatedFolder } from '../../content/pins/folder-set.ts'
+import type { Pins } from '../../content/pins/pins.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Table } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
-import type { ReplicatedFolder } from '../../content/pins/folder-set.ts'
-import type { Pins } from '../../content/pins/pins.ts'
 import type { OpenFolderOptions } from '../registry/open-options.ts'
 import type { Head } from '../registry/records.ts'
-import type { Retention } from '../versions/retention.ts'
 import type { Headroom } from '../space/headroom.ts'
 import type { SharedState } from '../state/state.ts'
 import type { FolderDisk } from '../types.ts'
-import type { KeepingDeps } from './legacy.ts'
+import type { Retention } from '../versions/retention.ts'
+import type { LegacyReplicationDeps } from './legacy.ts'
 
 export interface OwningFolder extends ReplicatedFolder {
   readonly state: SharedState
@@ -24,11 +24,11 @@ export interface OwningFolder extends ReplicatedFolder {
   readonly retention: Retention
 }
 
-export interface ReplicationDeps extends KeepingDeps {
-  pins: KeepingDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
+export interface ReplicationDeps extends LegacyReplicationDeps {
+  pins: LegacyReplicationDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
   /** Default: everybody is an admin. */
   rights?: Rights | undefined
-  /** Sends pushes. They bypass the limits of block traffic, so a machine with such a limit has none. */
+  /** Pushes small edits directly to other machines. That would bypass a bandwidth limit, so it is off under one. */
   staging?: Pick<Calls, 'call'> & {
     isLimited: () => boolean
     /** A push is plaintext, so in a private folder it passes only between machines that may write it now. */

@@ -23,7 +23,7 @@ export interface Pair {
   enters?: (name: string, before: Directory | undefined, now: Directory | undefined) => boolean
 }
 
-/** Some at a time, in no order. Throws what the reader of the nodes throws. */
+/** Yields the differing files in unsorted batches. Throws if a node cannot be read. */
 export async function* differingFiles(nodes: Nodes, pair: Pair, above = ''): AsyncGenerator<Differing[]> {
   if (pair.before?.picture.equals(pair.now?.picture)) return
   for await (const some of nodes.differences(pair.before?.names, pair.now?.names)) {
@@ -49,7 +49,10 @@ function onlyIn(row: Row | undefined, other: Row | undefined): FileEntry[] {
   )
 }
 
-/** In the order of the paths. A deletion whose version has expired gets the time of the snapshot, and no machine. */
+/**
+ * The changes since a snapshot, sorted by path. A deletion whose version has expired gets the time of the snapshot, and
+ * no machine.
+ */
 export async function changedSinceSnapshot(
   nodes: Nodes,
   { top, atMs }: Snapshot,

@@ -42,7 +42,7 @@ export function noticedMsOf(label: string): number | undefined {
   return Number.isNaN(atMs) ? undefined : atMs
 }
 
-/** Oldest first. Of automatic snapshots with one label, the oldest keeps it. */
+/** Names snapshots uniquely, oldest first. Of automatic snapshots with one label, the oldest gets no suffix. */
 export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const inOrder = snapshots.toSorted((a, b) => a.atMs - b.atMs || compareTexts(idOf(a), idOf(b)))
   const same = Map.groupBy(

@@ -4,15 +4,15 @@ const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
 export const snapshotLimits = {
-  /** Each snapshot adds about 170 bytes to the block of the state, which every change rewrites. */
+  /** The most snapshots of each kind. Each adds about 170 bytes to the state's block, which every change rewrites. */
   namedMax: 200,
   monthlyMax: 120,
   yearlyMax: 100,
-  /** Above both schedules together, since a wrong clock or a partition can add some. */
+  /** All scheduled snapshots. More than both schedules together, since a wrong clock or a partition can add some. */
   scheduledMax: 400,
   /** IDs of removed snapshots that fit into a record. A machine that misses more removals brings the oldest back. */
   removalsMax: 2_500,
-  /** The longest month and year, so that no snapshot goes early. */
+  /** The longest month and year, so that no snapshot expires early. */
   monthMs: 31 * dayMs,
   yearMs: 366 * dayMs,
   /** A snapshot that is dated further ahead was taken under a wrong clock, and does not stand for its period. */
@@ -24,37 +24,46 @@ export const snapshotLimits = {
 } as const
 
 export const massLimits = {
-  /** A mass change destroys this share of a folder's files, but at least `filesLeast`; `filesMost` always suffice. */
+  /**
+   * A change counts as a mass change if it destroys this share of a folder's files, clamped to between `filesLeast` and
+   * `filesMost` files.
+   */
   share: 1 / 5,
   filesLeast: 20,
   filesMost: 500,
-  /** In a small folder half of the files suffice, if they are this many. */
+  /** In a small folder, losing half of the files is a mass change if they are at least this many. */
   smallFilesLeast: 10,
   /** Losses within this time are added up. */
   windowMs: hourMs,
   /** Recent states that can become the state before a mass change, and the losses that are remembered after each. */
   checkpointsMax: 12,
   lossesMax: 1_000,
-  /** Losses with a shorter pause between them belong to one checkpoint, for up to `checkpointMs`. */
+  /** Losses less than `pauseMs` apart share a checkpoint (the state before them), for up to `checkpointMs`. */
   pauseMs: 2_000,
   checkpointMs: 60_000,
-  /** Between two examinations of a folder that changes continuously. */
+  /** The pause between two examinations of a folder that changes continuously. */
   examineMs: 500,
   /** A move arrives as deletions and then additions. This is the wait for the additions of another machine. */
   remoteQuietMs: 15_000,
-  /** A folder that never comes to rest is measured this often. */
+  /** How often suspected losses are measured in a folder that never stops changing. */
   measureMs: 20_000,
-  /** A large difference is measured again only after this long for each of its files, beyond `cheapFiles`. */
+  /** The pause before a large difference is measured again: this long for each file beyond the first `cheapFiles`. */
   msPerFile: 2,
   cheapFiles: 2_000,
   /** A deleted file is no loss if a copy of it was written within this time, as by a client that moves by copying. */
   copiedMs: dayMs,
-  /** A mass change ends with a pause of so many times its mean time between two losses, and of at least this long. */
+  /**
+   * A mass change ends with a pause of `endPauses` times its mean interval between losses, and at least
+   * `endPauseLeastMs`.
+   */
   endPauses: 10,
   endPauseLeastMs: 15_000,
   /** For this long at most, further losses count towards a mass change that has been reported. */
   continuesMs: dayMs,
-  /** A history budget waits while this many files were lost and the last loss is this recent, but no longer than `delayMs`. */
+  /**
+   * A mass change may be starting if `buildingFiles` files were lost, the last within `buildingMs`. The history budget
+   * then postpones its purges, for at most `delayMs`.
+   */
   buildingFiles: 3,
   buildingMs: 10_000,
   delayMs: 300_000,

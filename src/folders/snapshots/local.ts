@@ -1,5 +1,6 @@
-// What only this machine keeps for mass changes, as garbage collection roots: the recent states that a mass change may have begun
-// with, and the snapshots that cannot be shared because a member is outdated or the folder has too many.
+// The garbage collection roots with which only this machine can undo a mass deletion or rewrite: the checkpoints
+// (recent states that may precede one), and the snapshots that cannot be shared, as when a member is outdated or the
+// folder has too many.
 
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../core/block.ts'
@@ -25,7 +26,7 @@ export class LocalRoots {
     this.#checkpointsPrefix = `folder-recent/${folderId}/`
   }
 
-  /** Of the block that lists the snapshots. */
+  /** The CID of the block that lists the local snapshots. */
   get root(): CID | undefined {
     return this.#store.pins.kept(this.#snapshotsName)
   }
@@ -39,7 +40,7 @@ export class LocalRoots {
     return cid ? await readState(this.#store, cid).then(snapshotsOf, () => []) : []
   }
 
-  /** Their blocks must be written with `writer`, or be kept already. */
+  /** Replaces the local snapshots. Their blocks must be written with `writer`, or be kept already. */
   async keepSnapshots(
     snapshots: readonly Snapshot[],
     writer: BlockWriter,
@@ -64,7 +65,7 @@ export class LocalRoots {
     return found.sort((a, b) => writesIn(a) - writesIn(b))
   }
 
-  /** Only their file lists are kept. The folder's versions keep the content. */
+  /** Keeps only the maps of these states. The folder's versions keep the content. */
   async keepCheckpoints(cids: readonly CID[], { isDeferred = false } = {}): Promise<void> {
     const { pins } = this.#store
     const wanted = new Map(cids.map((cid) => [this.#checkpointsPrefix + cid, cid]))

@@ -1,5 +1,5 @@
-// The recent losses of a folder, each with a state from before it. Decides which of those states a mass change began with.
-// Pure; times are monotonic.
+// Tracks a folder's recent losses (deleted or rewritten files), each with a checkpoint: a state from before the loss.
+// Decides which checkpoint a mass deletion or rewrite began with. Pure; times are monotonic.
 import type { CID } from 'multiformats/cid'
 import { hasSeen } from '../map/entries.ts'
 import type { Dot, State } from '../map/types.ts'
@@ -15,7 +15,7 @@ export interface Checkpoint extends Stored {
   /** When the first and the last loss after it were noticed. */
   firstMs: number
   lastMs: number
-  /** The writes whose content has left its path since, up to the next checkpoint. */
+  /** The dots of the entries that were replaced, deleted or moved between this checkpoint and the next. */
   lost: Dot[]
 }
 
@@ -54,7 +54,10 @@ export class LossWindow {
     this.checkpoints = this.checkpoints.filter(({ lost }) => lost.length > 0)
   }
 
-  /** The state that has lost the most files, if they may be a mass change. A few losses long before the rest are ordinary edits. */
+  /**
+   * The checkpoint that has lost the most files, if they are enough for a mass change. A few losses long before the
+   * rest count as ordinary edits.
+   */
   get start(): Checkpoint | undefined {
     const all = this.checkpoints
     const scores = this.#scores
@@ -86,7 +89,10 @@ export class LossWindow {
     return at === 0 ? 0 : this.checkpoints[at]!.firstMs - this.checkpoints[at - 1]!.lastMs
   }
 
-  /** A mass change begins after a pause or after files were added, so those checkpoints are the last to go. */
+  /**
+   * Drops one checkpoint. Those after a pause or after files were added are dropped last, since mass changes begin
+   * there.
+   */
   #thin(): void {
     const all = this.checkpoints
     const weightOf = (at: number): number => {

@@ -22,14 +22,14 @@ export interface Measured extends Loss {
   restored: number
   /** The writer that caused most losses. */
   writer: string
-  /** When the first loss happened, by its writer's clock. Undefined if no version tells. */
+  /** When the first loss happened, by its writer's clock. Undefined if no version records it. */
   firstMs: number | undefined
 }
 
 interface Measuring extends Abortable {
   /** Which losses count. `version` is undefined if it has expired or was purged. Default: all. */
   counts?: (version: Version | undefined, file: Differing) => boolean
-  /** Files of `before` that are still there excuse a deletion of the same content, if they were written after this time. */
+  /** A deletion is not a loss if a remaining file with the same content was written after this time. */
   copiedSinceMs?: number | undefined
 }
 
@@ -42,7 +42,7 @@ export function massThreshold(files: number): number {
   return Math.min(ofLarge, Math.max(smallFilesLeast, Math.ceil(files / 2)))
 }
 
-/** Git packs and deletes its own files in bulk. */
+/** Excludes `.git`, since git packs and deletes its own files in bulk. */
 const isWatched = (name: string): boolean => name !== '.git'
 
 export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | undefined {
@@ -60,7 +60,7 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
       for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
     }
   }
-  // Smaller moves stay in the window: their files may be deleted next, a few at a time.
+  // The files of smaller moved directories are still reported: they may be deleted next, a few at a time.
   const filesLeast = massThreshold(before?.files ?? 0)
   const emptied: Pair[] = []
   const enters: Pair['enters'] = (name, before, now) => {
@@ -74,7 +74,10 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
   return ended
 }
 
-/** A new directory with the same UnixFS root accounts for one emptied directory. This machine has computed both roots itself. */
+/**
+ * Filters out the emptied directories that were moved: each new directory with the same UnixFS root accounts for one.
+ * The roots can be trusted, since this machine has computed both.
+ */
 async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise<Pair[]> {
   if (emptied.length === 0) return emptied
   const byContent = Map.groupBy(emptied, ({ before }) => `${before!.picture}`)
@@ -87,7 +90,7 @@ async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise
   return [...byContent.values()].flat()
 }
 
-/** Throws what the reader of the nodes throws. */
+/** Throws if a node cannot be read. */
 export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: Measuring = {}): Promise<Measured> {
   const { nodes, clock, random } = deps
   const breaks = new Breaks(clock)
@@ -103,16 +106,21 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
         found.restored += Number(isRestore(dot) && !!before?.past.some((version) => isSameContent(version.item, item)))
       }
   }
-  const copies = new BlockIndex(random)
-  if (how.copiedSinceMs !== undefined) await countWritten(nodes, now, how.copiedSinceMs, copies)
+  const deleted = new BlockIndex(random)
+  let copies: BlockIndex | undefined
+  // Counting the copies may read the whole map, which a plain move does not need.
+  const isCopied = async ({ item }: FileEntry): Promise<boolean> => {
+    copies ??= await countWritten(deps, now, how)
+    return deleted.get(item.cid)! <= (copies.get(item.cid) ?? 0)
+  }
   const writers = new Map<string, number>()
   for await (const some of differingFiles(nodes, pair)) {
     await breaks.due(how)
     for (const file of some)
       for (const entry of file.gone) {
         const [version, isDeleted] = [versionOf(entry, file.now), filesOf(file.now).length === 0]
-        const isCopied = isDeleted && take(copies, entry)
-        if (take(gained, entry) || isCopied) found.moved++
+        if (isDeleted) deleted.set(entry.item.cid, (deleted.get(entry.item.cid) ?? 0) + 1)
+        if (take(gained, entry) || (isDeleted && (await isCopied(entry)))) found.moved++
         else if (how.counts?.(version, file) !== false) {
           found[isDeleted ? 'deleted' : 'rewritten']++
           if (!version?.by) continue
@@ -125,7 +133,7 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
 }
 
-/** Restores have a writer of their own, which they share with other changes that need no disk. */
+/** Recognizes the writer ID that restores use. Other changes that are made without a disk share it. */
 export const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
 
 function take(counts: BlockIndex, { item }: FileEntry): boolean {
@@ -134,18 +142,25 @@ function take(counts: BlockIndex, { item }: FileEntry): boolean {
   return left > 0
 }
 
+/** How many files with each content were written since `copiedSinceMs`. */
 async function countWritten(
-  nodes: Nodes,
-  directory: Directory | undefined,
-  sinceMs: number,
-  counts: BlockIndex,
-): Promise<void> {
+  { nodes, clock, random }: LossesDeps,
+  top: Directory | undefined,
+  { copiedSinceMs: sinceMs = Number.POSITIVE_INFINITY, signal }: Measuring,
+): Promise<BlockIndex> {
+  const [counts, breaks] = [new BlockIndex(random), new Breaks(clock)]
   const isRecent = ({ latestMs }: Summary): boolean => latestMs >= sinceMs
-  if (!directory?.files || !isRecent(directory)) return
-  for await (const rows of nodes.groupsWhere(directory.names, isRecent))
-    for (const [, row] of rows) {
-      for (const { item, atMs } of filesOf(row))
-        if (atMs >= sinceMs) counts.set(item.cid, (counts.get(item.cid) ?? 0) + 1)
-      await countWritten(nodes, row.below, sinceMs, counts)
+  const visit = async (directory: Directory | undefined): Promise<void> => {
+    if (!directory?.files || !isRecent(directory)) return
+    for await (const rows of nodes.groupsWhere(directory.names, isRecent)) {
+      await breaks.due({ signal })
+      for (const [, row] of rows) {
+        for (const { item, atMs } of filesOf(row))
+          if (atMs >= sinceMs) counts.set(item.cid, (counts.get(item.cid) ?? 0) + 1)
+        await visit(row.below)
+      }
     }
+  }
+  await visit(top)
+  return counts
 }

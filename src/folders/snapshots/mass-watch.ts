@@ -29,10 +29,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   readonly #reports: MassReports
   readonly #turns = new Turns()
   readonly #window = new LossWindow()
-  /** The last state that was examined, and those that wait for it. */
+  /** The last examined state, followed by the states that have yet to be examined. */
   #states: Stored[]
   #isLoaded = false
-  /** Writes that this has seen are in the snapshot of a mass change that may still go on. Times are monotonic. */
+  /**
+   * The reported mass change, which may be continuing. `vector` covers the writes in its snapshot. Times are monotonic.
+   */
   #reported: { vector: Vector; extent: Extent; sinceMs: number; lastMs: number } | undefined
   /** The last measurement of losses that may still turn out to be a move. */
   #suspicion: { atMs: number; moved: number; isOwn: boolean } | undefined
@@ -103,12 +105,12 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return !delays
   }
 
-  /** The next process goes on from the checkpoints. */
+  /** Examines the remaining states, so that the next process can resume from the checkpoints. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#turns.run(async () => (this.#isLoaded ? await this.#examine() : undefined)).catch(() => {})
   }
 
-  /** Of the states that wait, only the latest and those that end a run of additions matter. */
+  /** Queues the new state. Of the queued states, only the latest and those that end a run of additions are kept. */
   #noteChange(): void {
     const { cid, state } = this.#folder.state
     const [now, states] = [{ cid: cid!, state }, this.#states]
@@ -192,7 +194,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
     const hasStalled = isLate && loss.moved <= last.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
-    // The author has the first turn, so that a change usually gets one snapshot.
+    // The machine that made the change reports it first, so that it usually gets only one snapshot.
     if (!((isNoMove && (isOwn || last)) || isOver(isOwn) || hasStalled)) return
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
     const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
@@ -223,7 +225,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     return { loss, purged, lost }
   }
 
-  /** A backlog of another machine's changes is not judged here: it may be weeks of ordinary work, or have been dismissed. */
+  /**
+   * True if an ended version counts as a new loss. A backlog of another machine's changes does not: it may be weeks of
+   * ordinary work, or have been dismissed.
+   */
   #counts(version: Version): boolean {
     const { by, untilMs } = version
     if (!by || this.#isReported(version)) return false
@@ -262,7 +267,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   #keepCheckpoints(): Promise<void> {
     const { checkpoints } = this.#window
-    // A crash may cost the checkpoint before a single save.
+    // Defer the write after a single save: losing that checkpoint in a crash is acceptable.
     const isDeferred = (checkpoints.at(-1)?.lost.length ?? 0) <= 1
     return this.#snapshots.local.keepCheckpoints(
       checkpoints.map(({ cid }) => cid),
@@ -271,7 +276,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 }
 
-/** A purge changes rows without a write. Checkpoints would keep the index blocks of what it removes. */
+/** Detects a purge, which changes rows without a write. Checkpoints would keep the map nodes that it removes. */
 function isPurge(before: State, now: State): boolean {
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
   return (

@@ -1,9 +1,10 @@
-// Assembles what an open folder has for snapshots and mass changes.
+// Assembles the components of an open folder that handle snapshots and mass changes.
 // Its workers must not run while the folder is paused.
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
 import { includes } from '../map/join.ts'
 import { idOf, withoutEntries } from '../map/snapshots.ts'
+import type { State } from '../map/types.ts'
 import { MassWatch } from './mass-watch.ts'
 import { MassReports } from './reports.ts'
 import { FolderSnapshots } from './snapshots.ts'
@@ -15,6 +16,7 @@ export class SnapshotParts implements AsyncDisposable {
   readonly reports: MassReports
   readonly watch: MassWatch
   readonly upkeep: SnapshotUpkeep
+  readonly #folder: SnapshotsFolder
   readonly #scope = new Scope()
 
   constructor(deps: SnapshotsDeps, folder: SnapshotsFolder) {
@@ -22,13 +24,16 @@ export class SnapshotParts implements AsyncDisposable {
     this.reports = new MassReports(deps, folder, this.snapshots)
     this.watch = this.#scope.use(new MassWatch(deps, folder, this))
     this.upkeep = new SnapshotUpkeep(deps, folder, this.snapshots)
-    folder.state.admit = (other) => {
-      const { state } = folder.state
-      const lacks = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
-      // The other machine may know of a removal whose news was missed here.
-      if (lacks && includes(other, state)) this.upkeep.wake()
-      return this.snapshots.withoutRemoved(other)
-    }
+    this.#folder = folder
+  }
+
+  /** Returns another machine's state without the snapshots that have been removed. */
+  admit(other: State): State {
+    const { state } = this.#folder.state
+    const lacks = withoutEntries(state, new Set(other.snapshots?.map(idOf))).snapshots
+    // The other machine may have applied a removal whose notification this machine has missed.
+    if (lacks && includes(other, state)) this.upkeep.wake()
+    return this.snapshots.withoutRemoved(other)
   }
 
   get workers(): Worker[] {

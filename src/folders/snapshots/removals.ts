@@ -29,7 +29,7 @@ const removal = {
 const values = message(map('removals', removal), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 type Removal = ReturnType<typeof values.decode>
 
-/** `sinceMs`: the measure of passed time when this machine first had the snapshot. */
+/** `sinceMs`: the reading of `PassedTime` when this machine first saw the snapshot. */
 const observation = row('observation', { id, sinceMs: count('time'), isUndone: flag })
 export type Observation = TypeOf<typeof observation>
 const observed = list('list of snapshots', observation, Number.POSITIVE_INFINITY)
@@ -73,25 +73,25 @@ export class Removals {
     return may(this.#deps.rights ?? equalRights, this.#deps.membership.self, 'removeSnapshot')
   }
 
-  /** The returned function stops the calls. */
+  /** Calls `listener` when the record of removals changes. Returns a function that unsubscribes. */
   watch(folderId: string, listener: () => void): () => void {
     return this.#deps.records.access.watch(recordPrefix + folderId, listener)
   }
 
-  /** With `repairs`, an admin publishes the removals that the record lacks, such as those of a former admin. */
+  /** Reads and caches the record. With `repairs`, an admin adds missing removals, such as a former admin's. */
   refresh({ repairs = false, ...options }: Abortable & { repairs?: boolean } = {}): Promise<void> {
     return this.#turns.run(async () => {
-      const told = await this.#read(options)
-      const published = new Set(told.flatMap(({ removed }) => removed))
-      const isNews =
-        told.some(({ dismissedMs }) => dismissedMs > this.dismissedMs) || !published.isSubsetOf(this.#removed)
-      if (isNews) await this.#save(merged([this.#row, ...told]))
+      const stored = await this.#read(options)
+      const published = new Set(stored.flatMap(({ removed }) => removed))
+      const hasChanged =
+        stored.some(({ dismissedMs }) => dismissedMs > this.dismissedMs) || !published.isSubsetOf(this.#removed)
+      if (hasChanged) await this.#save(merged([this.#row, ...stored]))
       const isLacking = published.size < snapshotLimits.removalsMax && !this.#removed.isSubsetOf(published)
       if (repairs && isLacking && this.mayRemove) await this.#publish(this.#row, options)
     })
   }
 
-  /** The caller has checked that this machine may. Throws what writing a record throws. */
+  /** Publishes removals. The caller must check `mayRemove`. Throws if the record cannot be written. */
   add(
     ids: readonly string[],
     { dismissedMs, ...options }: Abortable & { dismissedMs?: number | undefined },
@@ -111,7 +111,7 @@ export class Removals {
     })
   }
 
-  /** A former admin could backdate a write, so only those of present admins count. */
+  /** Reads the removals that current admins have written. Former admins are ignored: they could backdate a write. */
   async #read(options: Abortable): Promise<Removal[]> {
     const { records, rights = equalRights } = this.#deps
     const found = await Promise.all(this.#folder.ids.map((id) => records.access.get(recordPrefix + id, options)))

@@ -1,5 +1,6 @@
-// The mass changes of a folder that have been neither undone nor dismissed. Each is measured against the present state, so that
-// its report grows while it goes on and ends when its own files are back.
+// Reports the mass changes (mass deletions and rewrites) of a folder that have been neither undone nor dismissed. Each
+// is measured against the present state, so its report grows while it continues, and ends when few of its files are
+// still lost.
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
@@ -15,7 +16,7 @@ import type { SnapshotsDeps, SnapshotsFolder } from './types.ts'
 export interface Report {
   kept: Kept
   loss: Loss
-  /** Restoring the deleted files undoes it, and leaves later work alone. */
+  /** The change is undone by restoring only the deleted files, which leaves later work alone. */
   isDeletion: boolean
 }
 
@@ -26,9 +27,9 @@ export class MassReports {
   readonly #turns = new Turns()
   /** By ID of the snapshot: the last measurement, the content that it was made against, and when the next one is allowed. */
   readonly #measured = new Map<string, { loss: Measured; picture: string; nextMs: number }>()
-  /** Pairs of snapshots of which the later does not have all files of the earlier. */
+  /** Caches the pairs of snapshots in which the later one lacks files of the earlier. */
   readonly #distinct = new Set<string>()
-  /** Hears of the state in which a mass change was found undone. */
+  /** Called with the state in which a mass change was found to be undone. */
   onUndone = (_: Stored): void => {}
 
   constructor(deps: SnapshotsDeps, folder: SnapshotsFolder, snapshots: FolderSnapshots) {
@@ -132,7 +133,7 @@ export class MassReports {
     const isRestored = snapshot.top.picture.equals(state.top?.picture)
     if (last && (last.picture === picture || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
       return last.loss
-    // An open folder gets the file lists of its snapshots in the background.
+    // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
     const extent = await extentOf(nodes, snapshot, state.top)
     let compared = 0

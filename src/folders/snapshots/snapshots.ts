@@ -50,7 +50,7 @@ export class FolderSnapshots {
     return this.withoutRemoved(this.#folder.state.state)
   }
 
-  /** The removal of a locked snapshot takes effect only when its lock has ended. */
+  /** The state without its removed snapshots. A locked snapshot stays until its lock has ended. */
   withoutRemoved(state: State): State {
     const locked = new Set(
       snapshotsOf(state)
@@ -72,7 +72,7 @@ export class FolderSnapshots {
     return all.map((one) => ({ ...one, isLocal: one.ids.every((id) => local.some((own) => idOf(own) === id)) }))
   }
 
-  /** With its file list fetched. Throws SNAPSHOT_UNKNOWN, SNAPSHOT_INVALID and what fetching throws. */
+  /** Finds a snapshot and fetches its map. Throws SNAPSHOT_UNKNOWN, SNAPSHOT_INVALID and fetch errors. */
   async open(name: string, options: Abortable): Promise<Snapshot> {
     const { snapshot } = findListed(await this.list(), name)
     const { state } = this.#folder
@@ -80,7 +80,7 @@ export class FolderSnapshots {
     return snapshot
   }
 
-  /** Reads the removals and applies them. A machine that is cut off goes on with those that it knows. */
+  /** Reads the removals and applies them. If the record cannot be read, the cached removals apply. */
   async refresh(options: Abortable & { repairs?: boolean }): Promise<void> {
     if (!this.#folder.state.state.snapshots) return
     await this.removals.refresh(options).catch(() => options.signal?.throwIfAborted())
@@ -146,7 +146,10 @@ export class FolderSnapshots {
     await this.#secureIfPossible(options)
   }
 
-  /** Keeps an earlier state, on all machines if that is possible. `purged` replaces the content that has been purged since. */
+  /**
+   * Snapshots the state before a mass change, on all machines if possible. The puts in `purged` replace the content
+   * that has been purged since.
+   */
   async keepBefore(
     before: State,
     facts: { loss: Loss; atMs: number; purged: readonly Put[] },
@@ -194,7 +197,7 @@ export class FolderSnapshots {
     }, options)
   }
 
-  /** Throws ROLE_REFUSED and UPGRADE_NEEDED. `publish` must tell the other machines of the present state. */
+  /** `publish` must announce the current state to the other machines. Throws ROLE_REFUSED and UPGRADE_NEEDED. */
   async setSchedule(
     wanted: Record<keyof Counts, number | undefined>,
     { publish, ...options }: Abortable & { publish: () => Promise<void> },
@@ -211,7 +214,8 @@ export class FolderSnapshots {
       options,
     )
     if (!isLower) return
-    // A machine that saw the removal first would go by whatever lower entry it has.
+    // Publish the new schedule first. A machine that saw only the removal would fall back to any lower entry that it
+    // has.
     await publish()
     await this.removals.add(replaced.map(idOf), options)
     await this.#applyRemovals(options)
@@ -250,7 +254,7 @@ export class FolderSnapshots {
     }
   }
 
-  /** Content that a machine which is away may have can be restored when it is back. */
+  /** Throws if some file is lost. Content that an offline machine may have does not count as lost. */
   async #requireRestorable(options: Abortable): Promise<void> {
     const { lost } = await this.#folder.replication.status(options)
     if (!lost?.files || lost.away.length > 0) return

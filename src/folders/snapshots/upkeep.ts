@@ -3,6 +3,7 @@
 import { sentenceOf } from '../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
 import { idOf } from '../map/snapshots.ts'
 import type { Listed } from './labels.ts'
 import { snapshotLimits } from './limits.ts'
@@ -15,7 +16,7 @@ export class SnapshotUpkeep extends WakeableWorker {
   readonly #deps: SnapshotsDeps
   readonly #folder: SnapshotsFolder
   readonly #snapshots: FolderSnapshots
-  /** Changes only with the entries, or when the folder gets its first file. */
+  /** A fingerprint that wakes the worker when the snapshot entries change or the folder gets its first file. */
   #mark = ''
   /** Monotonic time since when a scheduled snapshot has been due. */
   #dueSinceMs: number | undefined
@@ -44,10 +45,10 @@ export class SnapshotUpkeep extends WakeableWorker {
     await snapshots.refresh({ signal, repairs: this.#folder.access === 'write' })
     const waitMs = await this.#takeDue(signal)
     await this.expire(signal)
-    // News of a removal may have been missed, and the states differ until it is applied.
+    // Poll sooner while the states differ: this machine may have missed the notification of a removal.
     const { others, state } = this.#folder
     const differs = others.some(({ root }) => !root.equals(state.cid))
-    return whileActive(waitMs ?? (differs ? times.folderHeadsEveryMs : snapshotLimits.upkeepMs), {
+    return whileActive(waitMs ?? (differs ? folderLimits.headsEveryMs : snapshotLimits.upkeepMs), {
       unless: waitMs !== undefined,
     })
   }
@@ -59,7 +60,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     if (unreached.length + unmerged.length === 0) await this.#snapshots.remove(await this.#expired(), { signal })
   }
 
-  /** Returns when to go on, if a snapshot is still due. */
+  /** Takes the snapshots that are due. Returns the delay before the next attempt if one has to wait. */
   async #takeDue(signal: AbortSignal): Promise<number | undefined> {
     const { clock, membership, log } = this.#deps
     const { access, others, disk } = this.#folder
@@ -71,8 +72,8 @@ export class SnapshotUpkeep extends WakeableWorker {
     if (waitMs > 0) return waitMs
     const { scanning } = await this.#folder.mergeHeads(signal)
     const isImporting = scanning.length > 0 || disk.status().state === 'scanning'
-    if (isImporting && -waitMs < times.folderForgetEveryMs) return times.folderHeadsEveryMs
-    // A scan that keeps failing must not cost the period its snapshot.
+    if (isImporting && -waitMs < times.folderForgetEveryMs) return folderLimits.headsEveryMs
+    // Take the snapshot even if the scan fails, or a persistent failure would leave the period without one.
     const unshared = await this.#folder
       .beforeSnapshot(signal)
       .catch((error: unknown) => [{ message: sentenceOf(error) }])
@@ -84,7 +85,7 @@ export class SnapshotUpkeep extends WakeableWorker {
     return undefined
   }
 
-  /** Those that this machine may remove. */
+  /** The expired snapshots that this machine may remove. */
   async #expired(): Promise<Listed[]> {
     const { removals, schedule } = this.#snapshots
     const all = await this.#snapshots.list()
@@ -93,7 +94,8 @@ export class SnapshotUpkeep extends WakeableWorker {
     const ids = all.flatMap(({ ids }) => ids)
     await removals.observe((observed) => {
       const known = new Map(observed.map((one) => [one.id, one]))
-      // A later stamp was made during a gap that no other clock has confirmed.
+      // `sinceMs` is when this machine first saw the snapshot. A value ahead of the elapsed time was recorded during a
+      // clock jump that no other machine has confirmed, and is replaced.
       const isStamped = (id: string): boolean => known.has(id) && known.get(id)!.sinceMs <= stampMs
       if (known.size === ids.length && ids.every(isStamped)) return observed
       return ids.map((id) =>

@@ -1,11 +1,11 @@
-// Keeps the earlier versions of a folder within the size that an admin has set. history-size.ts chooses which go.
+// Keeps the earlier versions of a folder within the size that an admin has set. history-size.ts chooses which to purge.
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { equalRights, may } from '../../core/rights.ts'
-import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { State } from '../map/types.ts'
-import { ReleaseIntent } from '../versions/release-intent.ts'
 import type { OwningFolder, ReplicationDeps } from '../replication/types.ts'
+import { ReleaseIntent } from '../versions/release-intent.ts'
 import { historyOfFolder, overBudget } from './history-size.ts'
 
 /** Measuring takes at most this fraction of the time. */
@@ -37,7 +37,7 @@ export class HistoryBudget implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, rights = equalRights, membership } = this.#deps
     const { state, retention, options } = this.#folder
-    const idle: StepResult = whileActive(times.spaceAgainMs)
+    const idle: StepResult = whileActive(folderLimits.spaceRecheckMs)
     const budgetBytes = retention.historyMaxBytes
     if (budgetBytes === undefined || !may(rights, membership.self, 'purgeVersions')) return idle
     if (this.#checked?.state === state.state && this.#checked.budgetBytes === budgetBytes) return idle
@@ -45,9 +45,10 @@ export class HistoryBudget implements Worker {
     if (startMs < this.#dueMs) return { next: 'later', delayMs: this.#dueMs - startMs }
     const going = overBudget(await historyOfFolder(this.#folder, { signal }), budgetBytes)
     const endMs = clock.monotonicMs()
-    this.#dueMs = endMs + Math.max(times.folderEchoMs, (endMs - startMs) / timeShare)
+    this.#dueMs = endMs + Math.max(folderLimits.echoMs, (endMs - startMs) / timeShare)
     if (going.size > 0) {
-      if (!(await this.#folder.kept.watch.allowsRemoval(signal))) return { next: 'later', delayMs: times.folderAgainMs }
+      if (!(await this.#folder.kept.watch.allowsRemoval(signal)))
+        return { next: 'later', delayMs: folderLimits.retryMs }
       // The budget may have been raised while this machine was away.
       await this.#folder.refresh(signal)
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }

@@ -1,46 +1,57 @@
-// Keeps a reserve free on the disks of the store. A folder asks before it puts content into the store, so the catalog, the maps of
-// folders and other programs never find that disk full because of it.
+// Keeps a reserve free on the disks of the store. A folder must claim (reserve) space before it stores content, so that
+// file content does not use up the space that the catalog, the maps of folders and other programs need.
+import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
-import { limits } from '../../core/limits.ts'
-import { times } from '../../core/times.ts'
-import { formatSize } from '../../core/units.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
+import { limits } from '../../core/limits.ts'
+import type { PendingWrites } from '../../core/pending-writes.ts'
+import { times } from '../../core/times.ts'
+import { formatSize } from '../../core/units.ts'
 
-/** What a folder's disk sees of it. */
+/** The interface through which one folder claims space in the store. */
 export interface StoreRoom {
   /**
-   * Space for content that is about to be stored, until it is disposed of. `exactBytes` is asked for only if `mostBytes` do not
-   * fit. Throws DISK_FULL.
+   * Reserves space for content that is about to be stored, until the result is disposed of. `exactBytes` is called
+   * only if the estimate `mostBytes` does not fit. Throws DISK_FULL.
    */
   claim(mostBytes: number, exactBytes?: () => Promise<number>): Promise<Disposable>
 }
 
 interface HeadroomDeps extends Pick<Headroom, 'space' | 'collect'> {
   store: Pick<Store, 'garbage' | 'gc'>
+  pendingWrites: PendingWrites
   clock: Clock
   log: Log
 }
+
+/**
+ * How long a claim waits for replicas that are being fetched. Closing a folder waits for its claims, so this is short.
+ * A refused download is retried later.
+ */
+const replicasWaitMs = 5_000
 
 export class Headroom {
   /** By folder ID, the size of the last claim that was refused. */
   readonly refused = new Map<string, number>()
   readonly refusals: Listeners<void>
   readonly space: () => Promise<DiskSpace>
-  /** Has the store collected soon. */
+  /** Schedules a garbage collection. */
   readonly collect: () => void
   readonly #clock: Clock
   readonly #store: Pick<Store, 'garbage' | 'gc'>
+  readonly #pending: PendingWrites
   #collecting: Promise<unknown> | undefined
-  /** Of claims that are open. */
+  /** The total size of the open claims. */
   #claimedBytes = 0
-  /** The last reading, less what was granted since. */
+  /** The last measurement of spare space, minus the claims granted since. */
   #estimate = { spareBytes: 0, atMs: Number.NEGATIVE_INFINITY }
 
-  constructor({ space, collect, store, clock, log }: HeadroomDeps) {
+  constructor({ space, collect, store, pendingWrites, clock, log }: HeadroomDeps) {
+    this.#pending = pendingWrites
     this.#store = store
     this.collect = collect
     this.space = space
@@ -59,12 +70,16 @@ export class Headroom {
   ): Promise<Disposable> {
     let bytes = mostBytes
     const isFresh = this.#clock.monotonicMs() - this.#estimate.atMs < times.spaceKnownMs
-    if (!isFresh || bytes > this.#estimate.spareBytes / 2) await this.#read()
-    if (bytes > this.#estimate.spareBytes) bytes = await exactBytes()
-    if (bytes > Math.max(0, this.#estimate.spareBytes)) await this.#collectFor(bytes)
-    if (bytes > Math.max(0, this.#estimate.spareBytes)) {
+    if (!isFresh || bytes > this.#spareBytes / 2) await this.#read()
+    if (bytes > this.#spareBytes) bytes = await exactBytes()
+    if (bytes > Math.max(0, this.#spareBytes) && this.#replicaBytes > 0) {
+      await this.#awaitReplicas()
+      bytes = await exactBytes()
+    }
+    if (bytes > Math.max(0, this.#spareBytes)) await this.#collectFor(bytes)
+    if (bytes > Math.max(0, this.#spareBytes)) {
       this.refused.set(id, bytes)
-      this.refusals.tell()
+      this.refusals.emit()
       const space = await this.space()
       const why =
         space.reserveBytes === undefined
@@ -74,15 +89,36 @@ export class Headroom {
     }
     this.#estimate.spareBytes -= bytes
     this.#claimedBytes += bytes
+    const pending = this.#pending.add(bytes)
     const release = (): void => {
       this.#claimedBytes -= bytes
+      pending[Symbol.dispose]()
     }
     return { [Symbol.dispose]: release }
   }
 
-  /** The estimate counts only what was written since the last collection, so a disk that stays full is not collected again. */
+  get #replicaBytes(): number {
+    return this.#pending.bytes - this.#claimedBytes
+  }
+
+  get #spareBytes(): number {
+    return this.#estimate.spareBytes - this.#replicaBytes
+  }
+
+  async #awaitReplicas(): Promise<void> {
+    const wait = async (signal: AbortSignal): Promise<void> => {
+      while (this.#replicaBytes > 0) await this.#pending.nextEnd({ signal })
+    }
+    await withDeadline(this.#clock, replicasWaitMs, 'fetching replicas', wait).catch(() => {})
+    await this.#read()
+  }
+
+  /**
+   * Collects garbage if that may free enough. The store's estimate of its garbage counts only writes since the last
+   * collection, so a disk that stays full is not collected again.
+   */
   async #collectFor(bytes: number): Promise<void> {
-    const lackingBytes = Math.max(bytes - this.#estimate.spareBytes, limits.blockBytesMax)
+    const lackingBytes = Math.max(bytes - this.#spareBytes, limits.blockBytesMax)
     if (!this.#collecting && this.#store.garbage().bytes < lackingBytes) return
     this.#collecting ??= this.#store.gc().finally(() => {
       this.#collecting = undefined
@@ -91,7 +127,10 @@ export class Headroom {
     await this.#read()
   }
 
-  /** A disk that does not tell its free space refuses the write itself. */
+  /**
+   * Measures the spare space. If the disk does not report it, no limit applies, and the write itself fails when it is
+   * full.
+   */
   async #read(): Promise<void> {
     const spareBytes = await this.space().then(spareOf, () => Number.POSITIVE_INFINITY)
     this.#estimate = { spareBytes: spareBytes - this.#claimedBytes, atMs: this.#clock.monotonicMs() }

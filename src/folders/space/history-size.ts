@@ -1,9 +1,10 @@
-// How much the earlier versions of a folder take beyond its current files, and which files take most. Only rows with versions and
-// the inner nodes of their files are read, so every machine finds the same, whether it has the content or not.
+// Measures the space that a folder's earlier versions take beyond its current files, in total and by file. Only the map
+// and the inner nodes of files with versions are read, so every machine gets the same result, whether it has the
+// content or not.
 import type { Abortable } from '../../base/abort.ts'
+import { leavesOf } from '../../content/files/read/read.ts'
 import { codecs, keyOfBlock } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
-import { leavesOf } from '../../content/files/read/read.ts'
 import { pathOfVersion } from '../bucket/past.ts'
 import { keyOfDot } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'

@@ -1,12 +1,14 @@
-// Keeps current files flowing when earlier versions fill the disk of the home. The folder then becomes lean on this machine until
-// there is room again. Its blocks go as those of any lean folder do: only after other machines have proven their copies.
+// Keeps current files synchronizing when earlier versions fill the store's disk. The folder then becomes lean on this
+// machine until there is room again. As with any lean folder, its blocks are released only after other machines have
+// proven their copies.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
+import { folderLimits } from '../limits.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import type { LocalOptions } from '../registry/open-options.ts'
 import type { Headroom } from './headroom.ts'
@@ -22,13 +24,15 @@ interface Sizes {
   historyBytes: number
 }
 
-/** A lean machine is no copy of the current files either, so a small history is no reason. Pure. */
+/**
+ * True if the history is large enough to justify becoming lean, which also gives up a copy of the current files. Pure.
+ */
 export function isHistoryToBlame({ currentBytes, historyBytes }: Sizes, space: DiskSpace): boolean {
-  // Nor is it one that all disks are missing.
+  // A total of zero means that all disks are missing, which becoming lean would not fix.
   return space.totalBytes > 0 && historyBytes >= Math.max(1, reserveOf(space), currentBytes / 10)
 }
 
-/** With a margin, so that the folder does not switch back and forth. Pure. */
+/** True if the folder fits with a margin, which keeps it from switching back and forth. Pure. */
 export function fitsAgain({ currentBytes, historyBytes }: Sizes, space: DiskSpace): boolean {
   return spareOf(space) >= 1.25 * (currentBytes + historyBytes) + reserveOf(space)
 }
@@ -38,10 +42,13 @@ export class SpaceWatch implements Worker {
   readonly #folders: Folders
   readonly #headroom: Headroom
   readonly #log: Log
-  /** By folder ID, the most spare bytes with which it was told to try. What a failed attempt stored is freed again and again. */
+  /**
+   * By folder ID, the spare bytes at its last retry. The next retry needs more, or freeing the blocks of a failed
+   * attempt would trigger retries forever.
+   */
   readonly #triedWith = new Map<string, number>()
   #ids = new Set<string>()
-  /** Steps since a folder became lean, or since the start, that have asked for a collection. */
+  /** The collections requested since a folder became lean or the worker started, for the backoff. */
   #collections = 0
   #isIdle = true
 
@@ -52,7 +59,7 @@ export class SpaceWatch implements Worker {
   }
 
   onWork(wake: () => void): void {
-    // While a folder waits, this looks regularly anyway.
+    // While a folder waits for space, this worker polls anyway.
     this.#headroom.refusals.add(() => void (this.#isIdle && wake()))
   }
 
@@ -63,7 +70,7 @@ export class SpaceWatch implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { refused } = this.#headroom
     const open = this.#folders.all()
-    // Each private folder has a watch of its own beside that of the plain ones.
+    // Clear only this watch's own folders: each private folder has a separate `SpaceWatch`, and all share `refused`.
     const ids = new Set(open.map(({ options }) => options.id))
     for (const closed of this.#ids.difference(ids)) refused.delete(closed)
     this.#ids = ids
@@ -75,19 +82,25 @@ export class SpaceWatch implements Worker {
         this.#log.debug(`the space for ${folder.options.name} was not checked: ${sentenceOf(error)}`)
       })
     this.#isIdle = ids.isDisjointFrom(refused)
-    if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskLookMs }
+    if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskPollMs }
     if (!this.#folders.all().some(({ options }) => options.isShort))
-      return { next: 'later', delayMs: times.spaceAgainMs }
-    // The blocks are released group by group as proofs arrive, and a disk that has its reserve is under no pressure to collect them.
+      return { next: 'later', delayMs: folderLimits.spaceRecheckMs }
+    // Request garbage collection repeatedly: blocks are released group by group as proofs arrive, and a disk that
+    // still has its reserve does not trigger one itself.
     this.#headroom.collect()
     return {
       next: 'later',
-      delayMs: backOffMs(++this.#collections, { firstMs: times.collectSoonMs, mostMs: 6 * times.spaceAgainMs }),
+      delayMs: backOffMs(++this.#collections, {
+        firstMs: times.collectSoonMs,
+        mostMs: 6 * folderLimits.spaceRecheckMs,
+      }),
     }
   }
 
-  /** True if the folder no longer waits, or has been told to try again because there is more room than it had before. */
-  async #goesOn(
+  /**
+   * Retries a refused folder if there is more room than before. True if it did, or if the folder no longer needs space.
+   */
+  async #retryIfRoom(
     { options: { id }, disk, state }: OpenFolder,
     spareBytes: number,
     signal: AbortSignal,
@@ -115,7 +128,7 @@ export class SpaceWatch implements Worker {
     const { name, id, isShort } = folder.options
     const { refused } = this.#headroom
     const space = await this.#headroom.space()
-    if (refused.has(id) && (await this.#goesOn(folder, spareOf(space), signal))) return
+    if (refused.has(id) && (await this.#retryIfRoom(folder, spareOf(space), signal))) return
     const currentBytes = folder.state.state.top?.bytes ?? 0
     if (isShort && !fitsAgain({ currentBytes, historyBytes: 0 }, space)) return
     const sizes = { currentBytes, historyBytes: (await historyOfFolder(folder, { signal })).bytes }

@@ -34,7 +34,10 @@ export class StateBlocks {
     })
   }
 
-  /** One change at a time. What it writes is kept from collection until it ends. `given`: the caller's writer, under its lease. */
+  /**
+   * Runs one change under a lease that protects its new blocks. Calls must not overlap. `given` is a writer to use
+   * instead of a new one, under the caller's lease.
+   */
   async during<T>(
     {
       reader = this.#store,

@@ -7,16 +7,16 @@ import type { Log } from '../../base/log.ts'
 import type { PeerInfo } from '../../core/peer.ts'
 import type { BlockStore, Fetcher } from '../../core/ports.ts'
 import type { NamedRoots } from '../../core/roots.ts'
-import type { CostStore } from '../open/storage-cost.ts'
 import type { Put } from '../map/put.ts'
 import type { State } from '../map/types.ts'
+import type { CostStore } from '../open/storage-cost.ts'
 
 export interface StateDeps {
   store: BlockStore & CostStore & { readonly pins: NamedRoots; readonly readable?: BlockStore }
   fetcher: Fetcher
-  /** Machines that may have what is not here. */
+  /** Machines that may have missing blocks. */
   sources: () => PeerInfo[]
-  /** True if as many other machines as were asked for have all that this state has seen. */
+  /** True if the required number of other machines have every write in this state. */
   isSafe: (state: State) => Promise<boolean>
   clock: Clock
   log: Log

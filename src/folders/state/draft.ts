@@ -1,5 +1,5 @@
-// A state that this machine has made and stored, but that is not the folder's state yet. It has a writer of its own, so one that is
-// abandoned leaves no gap in the dots of any other.
+// A draft is a state that this machine has built and stored, but not yet adopted. Drafts use a separate writer ID, so
+// abandoning one leaves no gap in another writer's dots.
 
 import { Block, codecs } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
@@ -15,17 +15,19 @@ import { withoutEmptied } from '../objects/markers.ts'
 export type DraftPut = Put | BucketPut
 
 export interface Draft {
-  /** What it was made from; the same object as `state` if it changes nothing. */
+  /** The state that the draft was made from; the same object as `state` if the draft changes nothing. */
   readonly base: State
   readonly state: State
   readonly block: Block
   readonly writer: string
 }
 
-/** Gets a draft before its blocks are flushed, which waits for the result. The map's `Nodes` can read them already. */
+/** Called and awaited before a draft's blocks are flushed. The map's `Nodes` can already read them. */
 export type OnMade = (draft: Draft) => Promise<void>
 
-/** The result has form 2, in which files can have extensions. */
+/**
+ * Applies the puts to `base` and stores the result. A changed state has at least form 2, which can hold S3 metadata.
+ */
 export async function makeDraft(
   deps: { nodes: Nodes; writer: BlockWriter },
   base: State,

@@ -1,11 +1,11 @@
-// What a disk looks up in the shared state before it reports anything: the folder's ignore files, and the versions a path has had.
+// The queries that a disk makes of the shared state before it reports local changes: the folder's ignore files, and the
+// versions that a path has had.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { limits } from '../../core/limits.ts'
 import { readFile } from '../../content/files/read/read.ts'
-import type { Arrival } from '../open/arrival.ts'
+import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
@@ -16,6 +16,7 @@ import { parseTag, tagOf } from '../map/tags.ts'
 import type { Directory, Entry, Row, State, Version } from '../map/types.ts'
 import { markerName } from '../objects/keys.ts'
 import { isMarker } from '../objects/markers.ts'
+import type { Arrival } from '../open/arrival.ts'
 import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from '../types.ts'
 
 type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
@@ -73,7 +74,7 @@ export class StateLookup implements SharedLookup {
         }
       return rows
     }
-    // Garbage collection may have deleted the earlier directory.
+    // Garbage collection may have deleted the nodes of the previous top directory.
     const rows = await update(before).catch(() => update(undefined))
     this.#ruleRows = { names, rows }
     return rows
@@ -148,4 +149,13 @@ export async function readContent(
   await state.bring(cid, { signal })
   const chunks = readFile(state.reader, cid, { signal, length: sizeBytes })
   return Buffer.concat(await Array.fromAsync(chunks, (chunk) => Buffer.from(chunk)))
+}
+
+/** The current entries at these paths, except S3 directory markers, which are never written to a disk. */
+export async function currentAt(
+  { nodes, state }: Source,
+  paths: readonly string[],
+): ReturnType<FolderState['currentAt']> {
+  const shown = [...(await nodes.shownAtAll(state.top, paths))].filter(([path, { item }]) => !isMarker(path, item))
+  return new Map(shown.map(([path, one]) => [path, { item: one.item, tag: tagOf(one) }]))
 }

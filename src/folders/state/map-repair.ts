@@ -1,16 +1,17 @@
-// Repairs the maps of open folders after the store has lost blocks. Missing nodes are fetched from other members. If every
-// member is here and none has them, the folder could neither be edited nor merged again, so it starts over from another state.
+// Repairs the maps of open folders after the store has lost blocks. Missing nodes are fetched from other members. If
+// every member is online and none has them, the folder could neither be edited nor merged again, so it starts over from
+// another state.
 
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import { times } from '../../core/times.ts'
 import { walkBlocks } from '../../core/walk.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
-import type { FoldersDeps } from '../registry/folders-deps.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
+import type { FoldersDeps } from '../registry/folders-deps.ts'
 
 interface Folders {
   all(): OpenFolder[]
@@ -47,13 +48,16 @@ export class MapRepair extends WakeableWorker implements Disposable {
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
-    const { clock, store } = this.#deps
+    const { clock, store, pins } = this.#deps
     if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) {
       this.#dueMs = undefined
       const damaged: string[] = []
-      for (const folder of store.hasLosses || this.#damaged.length > 0 ? this.#folders.all() : [])
+      const hasDamage = store.hasLosses || this.#damaged.length > 0
+      for (const folder of hasDamage ? this.#folders.all() : [])
         if (!(await this.#repair(folder, signal).catch(() => signal.throwIfAborted())))
           damaged.push(folder.options.name)
+      if (hasDamage && !(await pins.pool.repairIndex().catch(() => false)))
+        damaged.push('the index of encrypted blocks')
       this.#damaged = damaged
       this.#attempts = damaged.length > 0 ? this.#attempts + 1 : 0
       const waits = { firstMs: times.recheckAfterMs, mostMs: times.pinsConfirmedMs }
@@ -70,7 +74,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
     this.wake()
   }
 
-  /** True if nothing more is to be done for it. */
+  /** Repairs one folder's map. False if the repair has to be tried again later. */
   async #repair(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
     const { state, options } = folder
     if (options.isPaused) return false
@@ -79,7 +83,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
     if (!cid) return true
     const lost = await this.#fetchMap(folder, cid, signal)
     if (lost === undefined || lost.length === 0) return lost !== undefined
-    // Whatever can still be read is better than nothing.
+    // Keep a partly readable state unless an intact one can replace it.
     const isReadable = !lost.some((node) => node.equals(current.top?.names))
     if (isReadable && !(await this.#hasSoundState(folder, signal))) return false
     if (state.cid !== cid) return false

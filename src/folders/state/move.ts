@@ -1,6 +1,7 @@
 // Renames a file or directory in a folder's state. Only the map is read: the content need not be on this machine.
-import { limits } from '../../core/limits.ts'
+
 import { FilesError } from '../../content/files/errors.ts'
+import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Put } from '../map/put.ts'
@@ -35,7 +36,7 @@ export async function planMove(
   const waiting: [below: Names, Shown][] = [[[], moved]]
   for (let next = waiting.pop(); next; next = waiting.pop()) {
     const [below, shown] = next
-    // A disk can have deeper paths, which may be renamed and moved up.
+    // Paths that came from a disk may exceed the limit already, so check only moves that make them deeper.
     if (to.length > from.length) requireDepth(to.length + below.length)
     // A conflict copy that is given another name is an ordinary file.
     const copyOfMs = shown.isCopy && shown.name === (below.at(-1) ?? to.at(-1)) ? shown.entries[0]?.atMs : undefined

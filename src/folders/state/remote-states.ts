@@ -1,19 +1,19 @@
-// States of a folder that other machines have told. Each is taken in once; one that cannot be is refused for good, and nobody reads
-// through it later. Whoever tells them may be wrong or lie: what that could spoil for this machine is put right here.
+// Tracks the states that other machines have published. Each is merged once; an invalid one is refused and not read again. The sender
+// may be faulty or malicious, so values that could harm this machine are corrected here.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
-import { limits } from '../../core/limits.ts'
+import { folderLimits } from '../limits.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
 import { joinAndFollow, type Mover } from '../map/stranded.ts'
 import type { State, Vector } from '../map/types.ts'
 
-export class Told {
-  readonly #included = new Lru<string, true>(limits.folderStatesRemembered)
-  readonly #refused = new Lru<string, Error>(limits.folderStatesRemembered)
+export class RemoteStates {
+  readonly #included = new Lru<string, true>(folderLimits.statesRemembered)
+  readonly #refused = new Lru<string, Error>(folderLimits.statesRemembered)
 
-  /** To be told when all that is in a state is in that of this machine. */
+  /** Records that the local state includes this one. */
   include(root: CID): void {
     this.#included.set(root.toString(), true)
   }
@@ -22,13 +22,13 @@ export class Told {
     return this.#included.get(root.toString()) === true
   }
 
-  /** Throws why a state was refused, if it was. */
+  /** Throws the original error if the state was refused. */
   requireSound(root: CID): void {
     const refusal = this.#refused.get(root.toString())
     if (refusal) throw refusal
   }
 
-  /** Has a state taken in, unless it was before. Throws what `join` throws. */
+  /** Merges a state unless it is included already. Throws what `join` throws. */
   async once(root: CID, join: () => Promise<void>): Promise<void> {
     if (this.has(root)) return
     this.requireSound(root)
@@ -42,7 +42,7 @@ export class Told {
   }
 }
 
-/** Nobody has forgotten what has not ended yet: a clock that is years ahead, or a lie, must not take away what comes. */
+/** Caps `forgottenMs` at the current time, so that a wrong clock or a forged value cannot expire future versions. */
 export function withoutFuture(state: State, nowMs: number): State {
   return { ...state, forgottenMs: Math.min(state.forgottenMs, Math.max(0, Math.round(nowMs))) }
 }
@@ -50,7 +50,7 @@ export function withoutFuture(state: State, nowMs: number): State {
 export interface ExpiryChecks {
   /** False if another machine's `forgottenMs` would remove versions too early. */
   accepts(forgottenMs: number): boolean
-  /** Versions with this end or a later one have arrived. It is stored before the state that has them. */
+  /** Records the earliest end time of newly merged versions. Called before the merged state is stored. */
   noteArrival(endMs: number): Promise<void>
 }
 
@@ -74,7 +74,7 @@ export async function joinChecked(
   return joined
 }
 
-/** Who claims that a machine has written more than anybody can count uses up one of its names, and not the next. */
+/** Skips writer IDs with an implausibly high counter, so a forged counter exhausts only one ID. */
 export function unusedWriter(vector: Vector, name: string): string {
   let writer = name
   for (let next = 2; (vector.get(writer) ?? 0) > Number.MAX_SAFE_INTEGER / 2; next++) writer = `${name}-${next}`

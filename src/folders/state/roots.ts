@@ -2,16 +2,16 @@
 // everything below them. A lean, partial or directory-less one keeps only metadata, and its own writes until they are in groups.
 
 import type { CID } from 'multiformats/cid'
+import type { Keeps } from '../../content/pins/folder-set.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { encodeCbor } from '../../core/cbor.ts'
 import { type NamedRoots, type Reason, type RootsChange, releasesOf, superseded } from '../../core/roots.ts'
-import type { Keeps } from '../../content/pins/folder-set.ts'
 import { dropOfflineRoots } from '../offline/roots.ts'
 
 export interface RootsOptions {
-  /** Of the folder. */
+  /** The folder's ID. */
   id: string
-  /** Names what is known of this machine's disk. */
+  /** Identifies the index of this machine's disk. */
   writer: string
   /** Default: all. */
   keeps?: Keeps
@@ -28,7 +28,7 @@ export class StateRoots {
     this.#pins = pins
     this.keeps = keeps
     this.#scope = { metadataOnly: this.keeps !== 'all' }
-    // A folder that is opened again, perhaps elsewhere, has nothing on its disk yet: it is another writer.
+    // The disk's roots are named by writer: a folder that is opened again, perhaps at another path, has written nothing yet.
     this.#names = {
       state: `folder/${id}`,
       whole: `folder-whole/${id}`,
@@ -42,7 +42,7 @@ export class StateRoots {
     return this.#pins.kept(this.#names.state)
   }
 
-  /** The last state that the disk had completely, and the one that it is being brought to. */
+  /** `done` is the last state that was fully applied to the disk; `next` is the one being applied. */
   get done(): CID | undefined {
     return this.#pins.kept(this.#names.done)
   }
@@ -51,7 +51,7 @@ export class StateRoots {
     return this.#pins.kept(this.#names.next)
   }
 
-  /** The last state whose content was all here. Kept only for members of earlier releases, which count on that. */
+  /** The last state whose content was all here. Kept only for members whose potluck predates groups. */
   get whole(): CID | undefined {
     return this.#pins.kept(this.#names.whole)
   }
@@ -75,7 +75,7 @@ export class StateRoots {
     await this.#pins.keep(this.#names.written + list, list)
   }
 
-  /** `isOwn`: its content is here as far as that of the last state was. `writer` has its new blocks. */
+  /** `isOwn`: a local change, so the state is complete here if the previous one was. `writer` has its new blocks. */
   async keepState(
     state: CID,
     {
@@ -101,12 +101,18 @@ export class StateRoots {
     else if (this.whole) await this.#pins.release([this.#names.whole], superseded)
   }
 
-  /** An older state that stayed would keep what has been purged since. If a crash loses this, the whole disk is compared. */
+  /**
+   * Records the state as applied to the disk, and releases the older one, which would retain purged content. If a crash
+   * loses this write, the whole disk is compared.
+   */
   async keepDone(state: CID): Promise<void> {
     await this.#pins.keep(this.#names.done, state, { ...this.#scope, drops: this.#names.next, isDeferred: true })
   }
 
-  /** The options may have changed. The content that is here may exist nowhere else, so it counts as written here. */
+  /**
+   * Updates the roots after `keeps` may have changed. Stored content may exist nowhere else, so it is protected like
+   * this machine's own writes.
+   */
   async adapt(): Promise<void> {
     const { state } = this
     if (this.#isAdapted) return
@@ -121,7 +127,7 @@ export class StateRoots {
     this.#isAdapted = true
   }
 
-  /** Groups keep these writes now. */
+  /** Releases the roots of local writes once groups keep their content. */
   async releaseWritten(names: readonly string[]): Promise<void> {
     await this.#pins.change({ edits: releasesOf(names), reason: { kind: 'grouped' }, isDeferred: true })
   }
@@ -140,7 +146,7 @@ export function keptState(pins: NamedRoots, id: string): CID | undefined {
   return new StateRoots(pins, { id, writer: '' }).state
 }
 
-/** All of it may be collected: it must not be open. */
+/** Releases the state for garbage collection. The folder must not be open. */
 export async function dropState(pins: NamedRoots, id: string, reason: Reason): Promise<void> {
   await dropOfflineRoots(pins, id)
   await new StateRoots(pins, { id, writer: '' }).drop(reason)

@@ -1,19 +1,23 @@
-// Gives up a folder's state on this machine when it cannot be read any more. The machine goes on as if the folder had been
-// closed and opened again over the same files: as a new writer, since the lost state may have counted further than others know.
+// Discards a folder's local state when it is unreadable. The machine continues as if the folder had been closed and
+// reopened over the same files. It uses a new writer ID, because the lost state may have used counters that other
+// machines have not seen.
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Table } from '../../core/ports.ts'
 import { baselineOver, saveIndex } from '../disk/index/closed-index.ts'
-import { Memory } from '../disk/index/file-index.ts'
+import { FileIndex } from '../disk/index/file-index.ts'
 import type { OpenFolderOptions } from '../registry/open-options.ts'
 import { newWriter, putOpenRow } from '../registry/open-rows.ts'
-import { readState, type StateDeps } from './state.ts'
-import { dropState, keptState, StateRoots } from './roots.ts'
 import type { FolderDisk } from '../types.ts'
+import { dropState, keptState, StateRoots } from './roots.ts'
+import { readState, type StateDeps } from './state.ts'
 
 export interface StartOverPorts {
-  /** Throws FOLDER_PAUSED unless the folder's directory is there. Without the index, a bare mount point would pass for it. */
+  /**
+   * Throws FOLDER_PAUSED unless the folder's directory is there. Once the file index is gone, the bare mount point of a
+   * missing disk would be mistaken for it.
+   */
   requireDirectory?: ((table: Table, options: OpenFolderOptions) => Promise<void>) | undefined
 }
 
@@ -24,14 +28,17 @@ interface Deps extends Pick<StateDeps, 'store'>, StartOverPorts {
   log: Log
 }
 
-/** True if the block of the state that is kept here has rotted, so that the folder cannot be opened with it. */
+/** True if the root block of the local state is missing or corrupt, so that the folder cannot be opened. */
 export async function isStateLost({ store }: Deps, id: string): Promise<boolean> {
   const cid = keptState(store.pins, id)
   const failure = cid && (await readState(store, cid).then(() => undefined, codeOf))
   return failure === 'NOT_FOUND' || failure === 'CORRUPT'
 }
 
-/** Returns the options with which to open it again. `disk`: its directory, if the folder was open. Throws FOLDER_PAUSED. */
+/**
+ * Discards the state, and returns the options with which to reopen the folder. `disk` is given if the folder was open.
+ * Throws FOLDER_PAUSED.
+ */
 export async function withoutState(
   { store, table, machine, random, log, requireDirectory }: Deps,
   before: OpenFolderOptions,
@@ -43,18 +50,22 @@ export async function withoutState(
   )
   const after = { ...before, writer: newWriter(machine(), random), author: undefined }
   await new StateRoots(store.pins, before).leaveDisk()
-  // The row changes before the state: with its old index and an earlier state, the disk would take its newer files for deleted ones.
+  // Store the new writer ID, which has an empty file index, before dropping the state. With the old index and an
+  // earlier state, the disk would conclude that its newer files had been deleted from the folder.
   await table.write([putOpenRow(after)])
   await dropState(store.pins, before.id, { kind: 'damaged' })
   await (disk?.forget() ?? forgetUnopened(table, before, after.writer))
   return after
 }
 
-/** Without the index and the time of the last write, a file that a crash has damaged would count as an edit. */
+/**
+ * Saves the old writer's index and last write time before clearing them. Without them, a file damaged by a crash would
+ * count as an edit.
+ */
 async function forgetUnopened(table: Table, { id, writer }: OpenFolderOptions, next: string): Promise<void> {
-  const memory = new Memory(table, writer)
-  await saveIndex({ table, memory }, writer, id)
+  const index = new FileIndex(table, writer)
+  await saveIndex({ table, index }, writer, id)
   await table.write(baselineOver(writer))
-  if (memory.lastWrite) await new Memory(table, next).write([{ lastWrite: memory.lastWrite }])
-  await memory.clear()
+  if (index.lastWrite) await new FileIndex(table, next).write([{ lastWrite: index.lastWrite }])
+  await index.clear()
 }

@@ -1,20 +1,15 @@
-// The shared state of one folder on this machine. Edits of the disk and what other machines tell are taken in one after another; each
-// result is durable, and kept from collection, before anybody hears of it. Content is fetched apart from the map: a file that nobody
-// can give now holds up no other.
+// The shared state of one folder on this machine. Local edits and remote states are applied one at a time. Each result is durable and
+// protected from garbage collection before listeners are notified. Content is fetched separately from the map, so an unavailable file
+// delays no other.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Turns } from '../../base/turns.ts'
-import { Block, codecs, keyOfBlock } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../../core/ports.ts'
 import { FilesError } from '../../content/files/errors.ts'
-import { Bringing } from '../open/content-fetcher.ts'
-import { type Cost, costOf } from '../open/storage-cost.ts'
-import { DiskProgress } from '../open/disk-progress.ts'
-import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
+import { Block, codecs, keyOfBlock } from '../../core/block.ts'
+import type { BlockReader, BlockWriter, DagOptions, Deferrable } from '../../core/ports.ts'
 import { FoldersError, nothingThen } from '../errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from '../ignore/protection.ts'
 import { folderLimits } from '../limits.ts'
@@ -24,6 +19,7 @@ import { decodeState, encodeState } from '../map/encoding.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
 import { fetchTrees } from '../map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from '../map/join.ts'
+import { locateDirectories } from '../map/moved-directories.ts'
 import { longNamesIn, pathFault } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { storedLongNames } from '../map/paths.ts'
@@ -31,16 +27,22 @@ import { type Put, type PutOptions, putTagged } from '../map/put.ts'
 import { purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
 import { editAndFollow } from '../map/stranded.ts'
 import type { Directory, State, Version } from '../map/types.ts'
+import { ContentFetcher } from '../open/content-fetcher.ts'
+import { DiskProgress } from '../open/disk-progress.ts'
+import { type Cost, costOf } from '../open/storage-cost.ts'
+import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item } from '../types.ts'
 import { type Changing, StateBlocks } from './blocks.ts'
 import type { StateDeps } from './deps.ts'
+import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
+import { currentAt } from './lookup.ts'
+import { type StatePolicy, standalonePolicy } from './policy.ts'
+import { joinChecked, RemoteStates, withoutFuture } from './remote-states.ts'
 import { type RootsOptions, StateRoots } from './roots.ts'
-import { type ExpiryChecks, joinChecked, Told, withoutFuture } from './remote-states.ts'
-import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item } from '../types.ts'
 import { type WriteKind, type Writers, writerOf } from './writers.ts'
 
 export type { StateDeps }
 
-export type StateOptions = RootsOptions & { writers?: Writers }
+export type StateOptions = RootsOptions & { writers?: Writers; policy?: StatePolicy }
 
 /** A change of a few paths in the directory. */
 export interface Edited extends Record<'before' | 'after', { cid: CID; state: State }> {
@@ -59,31 +61,18 @@ export class SharedState implements FolderState {
   readonly #options: StateOptions
   readonly #turns = new Turns()
   readonly #listeners: Listeners<void>
-  readonly #bringing: Bringing
+  readonly #content: ContentFetcher
   readonly nodes: Nodes
   readonly roots: StateRoots
-  /** Grows with each state that was made here, and not only received. */
+  /** Counts the states that were created here rather than received. */
   authored = 0
-  /** Set if the last change was of this kind. */
+  /** Set if the last change was a small edit. */
   edited: Edited | undefined
   #pushed: Promise<unknown> | undefined
-  /** The result of the last commit, which a majority has staged. */
+  /** The result of the last commit: a write to a bucket, which a majority has already stored. */
   #committed: State | undefined
-  /** True while every member can read the newer form of the map. */
-  mayUpgrade: () => boolean = () => false
-  /** Throws UPGRADE_NEEDED unless every member can read form 3. */
-  requireUpgraded: (feature: string, options: Abortable) => Promise<void> = async () => {}
-  /** The error UPGRADE_NEEDED, unless every member can read form 4. */
-  longNamesRefusal: (options: Abortable) => Promise<Error | undefined> = async () => undefined
-  /** Whether edits that crossed a rename are moved to the new name, which is a write of this machine. */
-  followsRenames = true
-  /** The retention period. */
-  keepMs: () => number = () => 0
-  /** Absent where this machine's state decides nothing for others. */
-  expiry: ExpiryChecks | undefined
-  /** Gives what is merged of another machine's state. */
-  admit = (other: State): State => other
-  readonly told = new Told()
+  readonly policy: StatePolicy
+  readonly remote = new RemoteStates()
   #state: State
   #cid: CID | undefined
   readonly #progress: DiskProgress
@@ -95,11 +84,12 @@ export class SharedState implements FolderState {
     this.roots = new StateRoots(deps.store.pins, options)
     this.#listeners = new Listeners(deps.log, 'a folder')
     this.#options = options
+    this.policy = options.policy ?? standalonePolicy
     options.writers?.opened(state.vector)
     this.#cid = cid
     this.#state = state
-    if (cid) this.told.include(cid)
-    this.#bringing = new Bringing(deps)
+    if (cid) this.remote.include(cid)
+    this.#content = new ContentFetcher(deps)
     const breaks = new Breaks(deps.clock)
     this.#blocks = new StateBlocks(deps.store, breaks, options.id)
     this.nodes = this.#blocks.nodes
@@ -124,7 +114,7 @@ export class SharedState implements FolderState {
 
   /** Blocks of this folder, from the store or from others. */
   get reader(): BlockReader {
-    return this.#bringing
+    return this.#content
   }
 
   get root(): string {
@@ -135,8 +125,16 @@ export class SharedState implements FolderState {
     return this.roots.done?.toString()
   }
 
+  mayUpgrade(): boolean {
+    return this.policy.mayUpgrade()
+  }
+
   changes(options: ChangesOptions = {}): Changes {
     return this.#progress.changes({ cid: this.#cid, top: this.#state.top }, options)
+  }
+
+  currentAt(paths: readonly string[]): ReturnType<FolderState['currentAt']> {
+    return currentAt(this, paths)
   }
 
   written(root: string): Promise<void> {
@@ -152,7 +150,11 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** What a path had at a time is there again, without a time nothing; how many files that changes. Throws FOLDER_PATH_UNKNOWN. */
+  locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    return locateDirectories(this.nodes, this.#state.top, paths)
+  }
+
+  /** Restores a path to a time, or deletes it if none is given. Returns the number of changed files. Throws FOLDER_PATH_UNKNOWN. */
   restore(
     names: readonly string[],
     atMs: number | undefined,
@@ -166,13 +168,13 @@ export class SharedState implements FolderState {
       })
       if (options.protectsRules) await requireSameRules(deps.nodes, this.#state.top, state.top)
       const had = names.length === 0 ? state.top?.files : await deps.nodes.shownAt(state.top, names)
-      // Whoever goes back too far wants to have files, and not to lose them.
+      // Restoring to a time before the path existed must not delete it.
       if (!had && atMs !== undefined) throw nothingThen(names)
       return { state: options.dryRun ? this.#state : state, result: changed }
     })
   }
 
-  /** Somebody changes the folder without a disk; what was there becomes a version. Content and result as for `edit`. */
+  /** Changes the folder without a disk, and returns the new tags. The caller must hold a lease on the new content. */
   async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
     const paths = given.map(({ names }) => names.join('/'))
@@ -186,7 +188,10 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** A long name that is new to the map needs form 4. The reasons are NAME_INVALID and UPGRADE_NEEDED. */
+  /**
+   * Returns the paths that cannot be stored, each with NAME_INVALID or UPGRADE_NEEDED. A new long name needs form 4 of
+   * the map, to which this upgrades if possible.
+   */
   async admitPaths(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Error>> {
     const refused = new Map<string, Error>()
     const long: string[] = []
@@ -196,7 +201,7 @@ export class SharedState implements FolderState {
       else if (longNamesIn(path).length > 0) long.push(path)
     }
     if (long.length === 0 || this.#state.form >= 4) return refused
-    const refusal = await this.longNamesRefusal({ signal })
+    const refusal = await this.policy.longNamesRefusal({ signal })
     return await this.#change({ signal }, async (deps) => {
       if (!refusal) return { state: await upgradeState(deps, this.#state, 4), result: refused }
       const stored = await storedLongNames(deps.nodes, this.#state.top, long)
@@ -212,13 +217,13 @@ export class SharedState implements FolderState {
   }
 
   /**
-   * A date before 1970 is stored in an extension, so it needs form 2 of the map, which release 0.1 cannot read.
+   * A date before 1970 is stored in an extension, so it needs form 2 of the map, which potluck 0.1 cannot read.
    * Upgrades the state if every member can read it then. False if it cannot store such dates.
    */
   async admitEarlyDates({ signal }: Abortable): Promise<boolean> {
     if (this.#state.form > 1) return true
-    // This asks the members whose release is not known yet.
-    if (!this.mayUpgrade()) await this.requireUpgraded('a date before 1970', { signal }).catch(() => {})
+    // This asks the members whose version of potluck is not known yet.
+    if (!this.mayUpgrade()) await this.policy.requireUpgraded('a date before 1970', { signal }).catch(() => {})
     await this.adapt({ signal }, Number.POSITIVE_INFINITY)
     return this.#state.form > 1
   }
@@ -244,7 +249,10 @@ export class SharedState implements FolderState {
     }))
   }
 
-  /** `isUrgent`: the result is published and grouped as soon as any other change. After a crash the register brings it back. */
+  /**
+   * Merges a draft into the state. With `isUrgent`, it is published and grouped without the delay of other commits.
+   * After a crash it is recovered from the commit register.
+   */
   adopt({ base, state }: Draft, { isUrgent = false } = {}): Promise<void> {
     return this.#change({ isDeferred: true }, async (deps) => {
       const next = this.#state === base ? state : await joinStates(deps, this.#state, state)
@@ -253,12 +261,12 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** True if the last change is on a majority already, so that telling and grouping it is not urgent. */
+  /** True if the last change is on a majority already, so publishing and grouping it is not urgent. */
   get isCommitted(): boolean {
     return this.#state === this.#committed
   }
 
-  /** Brings a state of an earlier release, or of other options, up to date: its form and what its roots keep. */
+  /** Upgrades a large map's form (format revision), and adapts the garbage collection roots to the current options. */
   adapt(options: Abortable = {}, addedItems = 0): Promise<void> {
     return this.#change(options, async (deps) => {
       await this.roots.adapt()
@@ -266,10 +274,10 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Upgrades the state for a feature that 0.2.0 would destroy. Throws UPGRADE_NEEDED, which names the members. */
+  /** Upgrades the state for a feature that potluck 0.2.0 would destroy. Throws UPGRADE_NEEDED, naming the members. */
   async requireForm3(feature: string, options: Abortable = {}): Promise<void> {
     if (this.#state.form >= 3) return
-    await this.requireUpgraded(feature, options)
+    await this.policy.requireUpgraded(feature, options)
     await this.#change(options, async (to) => ({ state: await upgradeState(to, this.#state, 3), result: undefined }))
   }
 
@@ -281,7 +289,7 @@ export class SharedState implements FolderState {
     }))
   }
 
-  /** Writes the block of the present state again, if it has rotted. */
+  /** Rewrites the current state's block if it is missing or corrupt. */
   storeRoot(): Promise<void> {
     return this.#change({}, async ({ writer }) => {
       if (this.#cid && !(await this.#deps.store.get(this.#cid).catch(() => undefined))) {
@@ -292,20 +300,20 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Small folders gain nothing from the newer form, and stay readable for a member of an earlier release that joins later. */
+  /** Upgrades a large folder to form 2. A small one would gain nothing, and stays readable by an older potluck. */
   async #upgraded(deps: Parameters<typeof upgradeState>[0], added: number): Promise<State> {
-    const isLarge = (this.#state.top?.items ?? 0) + added >= limits.folderUpgradedItems
+    const isLarge = (this.#state.top?.items ?? 0) + added >= folderLimits.upgradedItems
     return isLarge && this.#state.form === 1 && this.mayUpgrade() ? await upgradeState(deps, this.#state) : this.#state
   }
 
-  /** Gives the top directory of the folder with a path as it was at a time to whoever wants to read it. Nothing is kept of it. */
-  async picture<T>(
+  /** Calls `read` with a temporary top directory in which a path is restored to a time. */
+  async withTreeAt<T>(
     names: readonly string[],
     atMs: number,
     read: (top: Directory) => Promise<T>,
     options: RestoreOptions = {},
   ): Promise<T> {
-    // Until it has been read; the turn ends before.
+    // The lease must outlast the change, until `read` has finished.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
       const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#writing('r'), atMs })
@@ -316,7 +324,7 @@ export class SharedState implements FolderState {
     return await read(root)
   }
 
-  /** Versions that ended before a time are kept no longer. A function chooses the time while no version can arrive. */
+  /** Removes versions that ended before a time. If `before` is a function, no version can arrive while it runs. */
   async forget(before: number | (() => Promise<number | undefined>), options: Abortable = {}): Promise<void> {
     if (!this.#state.top && !this.#state.bucket) return
     await this.#change(options, async (deps) => {
@@ -325,7 +333,7 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** `forgottenMs` lies in the future, where it would take away versions that are still to come. */
+  /** Resets a `forgottenMs` that is in the future, which would expire versions that do not exist yet. */
   distrustForgotten(options: Abortable): Promise<void> {
     return this.#change(options, async () => ({
       state: { ...this.#state, forgottenMs: unknownForgottenMs },
@@ -333,12 +341,12 @@ export class SharedState implements FolderState {
     }))
   }
 
-  /** No version of what is at a path is kept any more; how many there were. */
+  /** Removes the earlier versions at and below a path, and returns their number. */
   purge(names: readonly string[], options: Abortable & { only?: (version: Version) => boolean } = {}): Promise<number> {
     return this.#change(options, async (deps) => {
       const { state, purged } = await purgeState(
         deps,
-        await this.#upgraded(deps, options.only ? limits.folderUpgradedItems : 0),
+        await this.#upgraded(deps, options.only ? folderLimits.upgradedItems : 0),
         names,
         options.only,
       )
@@ -352,19 +360,19 @@ export class SharedState implements FolderState {
   }
 
   get #mover(): (() => Author) | undefined {
-    return this.followsRenames ? () => this.#writing('r') : undefined
+    return this.policy.followsRenames ? () => this.#writing('r') : undefined
   }
 
-  /** Takes in what another machine knows. Throws FOLDER_INVALID, and what fetching throws; then nothing has changed. */
+  /** Merges another machine's state. Throws FOLDER_INVALID and fetch errors, in which case nothing has changed. */
   async join(root: CID, options: Abortable = {}): Promise<void> {
-    // It may bring the same state, which then need not be fetched.
+    // A push in progress may deliver the same state, which then need not be fetched.
     if (this.#pushed) await this.#pushed
-    await this.told.once(root, () => this.#join(root, undefined, options))
+    await this.remote.once(root, () => this.#join(root, undefined, options))
   }
 
-  /** The same for a state that comes with its new blocks. They are durable when it resolves. */
+  /** Like `join`, for a state that was pushed with its new blocks. They are durable when it resolves. */
   joinPushed(root: CID, blocks: readonly Block[], options: Abortable): Promise<void> {
-    this.told.requireSound(root)
+    this.remote.requireSound(root)
     const joining = this.#join(root, new Map(blocks.map((block) => [keyOfBlock(block.cid), block])), options)
     this.#pushed = joining.catch(() => {})
     return joining
@@ -374,28 +382,29 @@ export class SharedState implements FolderState {
     const { store, clock } = this.#deps
     const reader: BlockReader = pushed
       ? { get: async (cid, options) => pushed.get(keyOfBlock(cid)) ?? (await store.get(cid, options)) }
-      : this.#bringing
-    const told = await readState(reader, root, { signal })
-    const other = withoutFuture(told, clock.nowMs())
-    const keptSinceMs = Math.max(told.forgottenMs, this.#state.forgottenMs, clock.nowMs() - this.keepMs())
-    // Before its turn: edits of the disk do not wait for others.
-    if (!pushed) await fetchTrees({ reader: this.#bringing, store, nodes: this.nodes }, other, { signal })
+      : this.#content
+    const received = await readState(reader, root, { signal })
+    const other = withoutFuture(received, clock.nowMs())
+    const keptSinceMs = Math.max(received.forgottenMs, this.#state.forgottenMs, clock.nowMs() - this.policy.keepMs())
+    // Fetch before queuing the change, so that local edits do not wait for the network.
+    if (!pushed) await fetchTrees({ reader: this.#content, store, nodes: this.nodes }, other, { signal })
     await this.#change({ signal, joined: root, reader }, async (deps) => {
       for (const block of pushed?.values() ?? []) await deps.writer.put(block)
       if (root.equals(this.#cid)) await deps.writer.flush()
-      const both = [this.#state, this.admit(other)] as const
-      return { state: await joinChecked({ ...deps, keptSinceMs }, both, this.#mover, this.expiry), result: undefined }
+      const both = [this.#state, this.policy.admit(other)] as const
+      const state = await joinChecked({ ...deps, keptSinceMs }, both, this.#mover, this.policy.expiry())
+      return { state, result: undefined }
     })
   }
 
-  /** What it takes on this disk besides the files. It goes through the whole folder. */
+  /** The disk space that the folder uses besides its files. Walks the whole folder. */
   cost(options: Abortable = {}): Promise<Cost> {
     return costOf({ nodes: this.nodes, store: this.#deps.store }, this.#state.top, options)
   }
 
-  /** Fetches those of the contents that can be had. Throws what fetching throws, after it has tried all. */
+  /** Fetches all available contents, then throws the first error, if any. */
   bringMost(cids: readonly CID[], options: Abortable = {}): Promise<void> {
-    return this.#bringing.bringMost(cids, options)
+    return this.#content.bringMost(cids, options)
   }
 
   /** Runs work between two changes. */
@@ -404,15 +413,15 @@ export class SharedState implements FolderState {
   }
 
   bring(cid: CID, options: Abortable = {}): Promise<void> {
-    return this.#bringing.bring(cid, options)
+    return this.#content.bring(cid, options)
   }
 
   bringAll(cids: readonly CID[], options: DagOptions = {}): Promise<void> {
-    return this.#bringing.bringAll(cids, options)
+    return this.#content.bringAll(cids, options)
   }
 
   async isSafe(root: string): Promise<boolean> {
-    // One that is not here any more was seen by the present one.
+    // If that state is no longer stored, check the current one, which includes it.
     const state = await readState(this.#deps.store, CID.parse(root)).catch(() => this.#state)
     return await this.#deps.isSafe(state)
   }
@@ -421,7 +430,7 @@ export class SharedState implements FolderState {
     return this.#listeners.add(listener)
   }
 
-  /** The disk is no longer a part of it. The state stays. */
+  /** Releases the roots that track the disk's progress. The state stays. */
   async leaveDisk(): Promise<void> {
     await this.#turns.run(() => this.roots.leaveDisk())
   }
@@ -430,7 +439,7 @@ export class SharedState implements FolderState {
     await this.#turns.run(async () => {
       this.#isClosed = true
     })
-    await this.#bringing.close()
+    await this.#content.close()
   }
 
   #change<T>(
@@ -438,14 +447,14 @@ export class SharedState implements FolderState {
       signal,
       evidence,
       unflushed,
-      reader = evidence && this.#bringing,
+      reader = evidence && this.#content,
       ...origin
     }: RestoreOptions & EditOptions & Origin & { reader?: BlockReader | undefined },
     work: (deps: Changing) => Promise<{ state: State; result: T; items?: (Item | undefined)[] }>,
   ): Promise<T> {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
-      // Opened anew it goes on from what it reads now, and knows nothing of what is written later.
+      // The folder may have been reopened, and the new instance would miss this write.
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {
@@ -456,7 +465,7 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** `items`: what was written here. */
+  /** Stores a new state, makes it current and notifies listeners. `items` are the entries written locally. */
   async #keep(
     state: State,
     writer: BlockWriter,
@@ -469,7 +478,7 @@ export class SharedState implements FolderState {
     const written = this.roots.listOf(contents)
     await writer.put(block)
     if (written) await writer.put(written)
-    // The disk will say that it has come to the last state.
+    // Keep the state that is being applied, because the disk will report it as written.
     const next = this.#progress.target === this.#cid ? this.#cid : undefined
     await this.roots.keepState(block.cid, { next, written: written?.cid, isOwn: !joined, writer, isDeferred })
     this.nodes.flushed()
@@ -479,8 +488,8 @@ export class SharedState implements FolderState {
     this.edited = before && { before, after: { cid: block.cid, state }, contents, contentBytes }
     this.#state = state
     this.#cid = block.cid
-    this.told.include(block.cid)
-    this.#listeners.tell()
+    this.remote.include(block.cid)
+    this.#listeners.emit()
   }
 }
 

@@ -4,7 +4,6 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
-import { limits } from '../../core/limits.ts'
 import { folderLimits } from '../limits.ts'
 import type { Author } from '../map/edits.ts'
 import { hasSeen, writerPrefix } from '../map/entries.ts'
@@ -23,7 +22,7 @@ type Identity = Pick<OpenFolderOptions, 'writer' | 'author'>
 /** Empty: an edit on the disk. `r`: a change that is not on the disk yet, such as a restore. `s`: a draft. */
 export type WriteKind = '' | 'r' | 's'
 
-/** The random part that identifies the machine; the name before it follows when the machine is renamed. */
+/** The random part of a writer ID, which identifies the machine even after it is renamed. */
 const tailOf = ({ writer, author = writer }: Identity): string => author.replace(/^.*~/, '~')
 
 /** Undefined for another machine's writer. */
@@ -34,7 +33,7 @@ function parseWriter(identity: Identity, writer: string): { run: string; kind: s
   return parts ? { run: parts[1] ?? '', kind: parts[2]! } : undefined
 }
 
-/** Of any machine. */
+/** True if the dot belongs to any machine's commit: a write to a bucket, which began as a draft. */
 export function isCommit({ writer }: Dot): boolean {
   return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
 }
@@ -52,7 +51,7 @@ export class Writers {
   readonly #deps: WritersDeps
   readonly #identity: Identity
   readonly #jumps: SleepWatch
-  /** By writer that this run has used, its count before that. */
+  /** For each writer ID used in this run, its counter before the first use. */
   readonly #countsBefore = new Map<string, number>()
   /** What the state had seen when it was opened. */
   #opened: Vector | undefined
@@ -71,7 +70,7 @@ export class Writers {
     return this.#isConfirmed
   }
 
-  /** The state includes every write of this machine that any member has. */
+  /** Call when the state includes every write of this machine that any member has. */
   confirm(): void {
     this.#jumps.take()
     this.#isConfirmed = true
@@ -94,19 +93,22 @@ export class Writers {
     return writer
   }
 
-  /** True for an edit that this disk has had. What it wrote before a rollback, and has received again, is not one. */
+  /** True if the edit was made on this disk. False if a rollback lost it and another machine sent it back. */
   isFromDisk(dot: Dot): boolean {
     if (!isDiskWriter(this.#identity, dot.writer)) return false
     const isOfThisRun = dot.count > (this.#countsBefore.get(dot.writer) ?? Number.POSITIVE_INFINITY)
     return isOfThisRun || (this.#opened !== undefined && hasSeen(this.#opened, dot))
   }
 
-  /** At the limit a run draws an earlier suffix, which a run that was rolled back is unlikely to have drawn too. */
+  /**
+   * This run's suffix. At the limit of writer IDs it reuses one at random, which a rolled-back run is unlikely to have
+   * chosen too.
+   */
   #runFor(vector: Vector): string {
     if (this.#run !== undefined) return this.#run
     const { random } = this.#deps
     const runs = [...vector.keys()].flatMap((writer) => parseWriter(this.#identity, writer)?.run ?? [])
-    const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < limits.folderWritersMax / 2
+    const hasRoom = runs.length < folderLimits.ownWritersMax && vector.size < folderLimits.writersMax / 2
     this.#run = hasRoom
       ? `=${Buffer.from(random.bytes(4)).toString('base64url')}`
       : (runs[Math.floor(random.unit() * runs.length)] ?? '')

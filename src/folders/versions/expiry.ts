@@ -5,15 +5,17 @@ import { decode, encode } from '@ipld/dag-cbor'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import { may } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
+import { folderLimits } from '../limits.ts'
 import { hasSeen, unknownForgottenMs } from '../map/entries.ts'
 import { oldestEndMs, trees } from '../map/trees.ts'
 import type { State, Version } from '../map/types.ts'
 import type { Head } from '../registry/records.ts'
-import { ReleaseIntent } from './release-intent.ts'
 import type { ReplicationDeps } from '../replication/types.ts'
-import type { Retention } from './retention.ts'
-import { Sightings, sightingsKey } from './late-versions.ts'
+import type { ExpiryChecks } from '../state/remote-states.ts'
 import type { SharedState } from '../state/state.ts'
+import { LateVersions, lateVersionsKey } from './late-versions.ts'
+import { ReleaseIntent } from './release-intent.ts'
+import type { Retention } from './retention.ts'
 
 interface Folder {
   readonly state: SharedState
@@ -28,15 +30,15 @@ interface Folder {
 type Misdated = [atMs: number, vector: [writer: string, count: number][]]
 
 const misdatedKey = (id: string): string => `misdated/${id}`
-export const expiryKeys = (id: string): string[] => [sightingsKey(id), misdatedKey(id)]
+export const expiryKeys = (id: string): string[] => [lateVersionsKey(id), misdatedKey(id)]
 
-export class VersionExpiry extends WakeableWorker {
+export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
   readonly name: string
   readonly #folder: Folder
   readonly #deps: ReplicationDeps
   readonly #intent: ReleaseIntent
-  readonly #sightings: Sightings
-  /** The period that the holders were last told. */
+  readonly #lateVersions: LateVersions
+  /** The retention period that was last announced to the holders. */
   #claimedMs: number | undefined
   /** The last `forgottenMs` of another machine that was not plausible yet. */
   #offeredMs = 0
@@ -47,15 +49,13 @@ export class VersionExpiry extends WakeableWorker {
     this.#folder = folder
     this.#deps = deps
     this.#intent = new ReleaseIntent(deps, folder.options.id)
-    this.#sightings = new Sightings({ table: deps.table, time: deps.pins.passed }, folder.options.id)
+    this.#lateVersions = new LateVersions({ table: deps.table, time: deps.pins.passed }, folder.options.id)
     folder.state.onChange(() => this.wake())
-    folder.state.expiry = {
-      accepts: (forgottenMs) => this.#accepts(forgottenMs),
-      noteArrival: async (endMs) => {
-        if (endMs < deps.clock.nowMs() - times.folderClockSlackMs)
-          await this.#sightings.note(endMs, folder.retention.keepMs)
-      },
-    }
+  }
+
+  async noteArrival(endMs: number): Promise<void> {
+    if (endMs < this.#deps.clock.nowMs() - times.folderClockSlackMs)
+      await this.#lateVersions.note(endMs, this.#folder.retention.keepMs)
   }
 
   status(): string {
@@ -65,7 +65,7 @@ export class VersionExpiry extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { state } = this.#folder
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
-    if (this.#offeredMs > state.state.forgottenMs && this.#accepts(this.#offeredMs))
+    if (this.#offeredMs > state.state.forgottenMs && this.accepts(this.#offeredMs))
       await state.forget(this.#offeredMs, { signal })
     // The period may have been extended while this machine was away.
     if ((await this.#expiredBeforeMs()) !== undefined) {
@@ -73,20 +73,20 @@ export class VersionExpiry extends WakeableWorker {
       await state.forget(() => this.#expiredBeforeMs(), { signal })
     }
     if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
-    if (this.#deps.rights?.hasRoles) await this.#tellHolders(signal)
-    return whileActive(times.folderHeadsEveryMs, {
+    if (this.#deps.rights?.hasRoles) await this.#announceRetention(signal)
+    return whileActive(folderLimits.headsEveryMs, {
       unless: this.#folder.retention.enforcedMs(this.#deps.clock.nowMs()) !== this.#folder.retention.keepMs,
     })
   }
 
-  #accepts(forgottenMs: number): boolean {
+  accepts(forgottenMs: number): boolean {
     const { state, retention } = this.#folder
     const isAccepted = isPlausible(forgottenMs, state.state, this.#deps.clock.nowMs(), retention.keepMs)
     if (!isAccepted) this.#offeredMs = forgottenMs
     return isAccepted
   }
 
-  /** Versions whose end a wrong clock has dated ahead would otherwise stay until that date. */
+  /** Expires versions whose end a wrong clock dated in the future. They would otherwise stay until that date. */
   async #expireMisdated(signal: AbortSignal): Promise<void> {
     const { table, clock, pins } = this.#deps
     const { state, options, retention } = this.#folder
@@ -110,7 +110,7 @@ export class VersionExpiry extends WakeableWorker {
     await table.write([{ put: key, value: encode([elapsedAtMostMs, [...state.state.vector]] satisfies Misdated) }])
   }
 
-  async #tellHolders(signal: AbortSignal): Promise<void> {
+  async #announceRetention(signal: AbortSignal): Promise<void> {
     const { retention, ids } = this.#folder
     const keepMs = retention.enforcedMs(this.#deps.clock.nowMs())
     if (this.#intent.awaitedKeepMs === keepMs && (await this.#expiredBeforeMs()) === undefined)
@@ -120,7 +120,7 @@ export class VersionExpiry extends WakeableWorker {
     this.#claimedMs = keepMs
   }
 
-  /** A member's clock must not decide while an admin has the folder open. */
+  /** True if this machine must not expire versions by its own clock: it is no admin, and one has the folder open. */
   get #isLeftToAdmin(): boolean {
     const { rights, membership } = this.#deps
     if (!rights?.isRestricted || may(rights, membership.self, 'purgeVersions')) return false
@@ -133,12 +133,12 @@ export class VersionExpiry extends WakeableWorker {
     const { clock, pins } = this.#deps
     const keepMs = retention.enforcedMs(clock.nowMs())
     if (this.#isLeftToAdmin || !Number.isFinite(keepMs)) return undefined
-    const arrivedMs = await this.#sightings.earliestEndMs(keepMs)
+    const arrivedMs = await this.#lateVersions.earliestEndMs(keepMs)
     return forgettable(state.state, Math.min(pins.passed.expiredBeforeMs(keepMs) - times.folderClockSlackMs, arrivedMs))
   }
 }
 
-/** The last full day before `expiredMs`, if a version ended before it. Pure. */
+/** The new expiry cutoff: the last midnight (UTC) up to `expiredMs`. Undefined if the state needs none. Pure. */
 export function forgettable(state: State, expiredMs: number): number | undefined {
   const { forgottenMs } = state
   const beforeMs = Math.floor(expiredMs / times.folderForgetEveryMs) * times.folderForgetEveryMs

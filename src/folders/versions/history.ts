@@ -1,5 +1,5 @@
-// Purging a folder's versions, checking its locks, and finding the holders' snapshots against which an admin's restore checks them.
-// map/tampering.ts decides which rows were tampered with.
+// Purges a folder's versions, checks its locks, and collects the evidence against which an admin's restore verifies the
+// history (map/tampering.ts). A snapshot here is not a user's, but a holder's note of which state it had at a time.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -10,7 +10,6 @@ import { parseCid } from '../../content/pins/custody/rules.ts'
 import { isReleasableMode } from '../../content/pins/locks/notices.ts'
 import { historyWithBucket } from '../bucket/past.ts'
 import { FoldersError } from '../errors.ts'
-import type { FolderGuard } from '../registry/guard.ts'
 import { folderLimits } from '../limits.ts'
 import { isInForce, mayHaveLocks, stateLocksSince, untilText } from '../locks/state-locks.ts'
 import { fetchMap } from '../map/fetch.ts'
@@ -18,9 +17,10 @@ import { includes } from '../map/join.ts'
 import type { Evidence } from '../map/tampering.ts'
 import type { State } from '../map/types.ts'
 import type { OpenFolder, OpenFolderDeps } from '../open/open-folder.ts'
-import { ReleaseIntent } from './release-intent.ts'
-import { readState } from '../state/state.ts'
+import type { FolderGuard } from '../registry/guard.ts'
 import type { FolderHandle, ViewOptions } from '../registry/views.ts'
+import { readState } from '../state/state.ts'
+import { ReleaseIntent } from './release-intent.ts'
 
 interface Folders {
   readonly guard: FolderGuard
@@ -53,7 +53,7 @@ export class FolderHistory {
     })
   }
 
-  /** Precedes the end of a folder, and releases the locks that have been lifted. Throws ROLE_REFUSED and LOCKED. */
+  /** Checks that no lock forbids removing a folder, and releases lifted locks. Throws ROLE_REFUSED and LOCKED. */
   async requireUnlocked(name: string, { signal = new AbortController().signal }: Abortable): Promise<void> {
     const { pins, records } = this.#deps
     this.#folders.guard.requireRight('removeFolder')
@@ -89,7 +89,10 @@ export class FolderHistory {
     return (await this.#before(folder, before, atMs, options)) ?? (await this.#after(folder, after, atMs, options))
   }
 
-  /** A less trustworthy source adds only what the better ones cannot know: they were away then, or lack a group. */
+  /**
+   * Collects evidence from snapshots up to `atMs`. A less trusted source is used only where better ones were offline or
+   * lack a group.
+   */
   async #before(
     folder: OpenFolder,
     found: readonly Found[],
@@ -116,7 +119,7 @@ export class FolderHistory {
     return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
   }
 
-  /** A later state has the versions of an earlier time too, but may be the damaged one. So only the first is used. */
+  /** Uses the first readable snapshot after `atMs`. It has the earlier versions too, and later ones may be damaged. */
   async #after(
     folder: OpenFolder,
     found: readonly Found[],
@@ -143,7 +146,7 @@ export class FolderHistory {
     const { state: shared, options } = folder
     const cid = parseCid(subject)
     try {
-      // A fetch would search for half a minute.
+      // Probe first, because fetching an absent block would search for half a minute.
       if (!cid || (await pins.pool.groups.probe([cid], { signal })).absent.length > 0) return false
       using set = pins.pool.open(id)
       const state = await readState(shared.reader, await set.stateOf(cid, manifests, { signal }), { signal })

@@ -1,5 +1,6 @@
-// An admin's durable note that the next compaction of a folder follows a purge or a shorter retention period. Only such a
-// compaction releases the holders' custody: any other may follow a state that a member has forged.
+// An admin's durable note that the next compaction (rewrite) of a folder's groups follows a purge or a shortened
+// retention period. Only such a compaction ends the holders' custody of the dropped blocks: any other may result from a
+// state that a member has forged.
 import type { Clock } from '../../base/clock.ts'
 import type { Table } from '../../core/ports.ts'
 import { count, maybe, message, row, type TypeOf } from '../../core/shapes.ts'
@@ -40,14 +41,14 @@ export class ReleaseIntent {
     await this.#deps.table.write([{ put: this.#waitingKey, value: rows.encode({ atMs: this.#nowMs(), keepMs }) }])
   }
 
-  /** Versions have just left the state. `isExpiry`: because of the shorter period. */
+  /** Records that versions were just removed. `isExpiry`: a shortened retention period removed them. */
   async setDue({ isExpiry = false } = {}): Promise<void> {
     const atMs = Math.max(this.#nowMs(), (this.dueMs ?? 0) + 1)
     const put = { put: this.#dueKey, value: rows.encode({ atMs, keepMs: undefined }) }
     await this.#deps.table.write(isExpiry ? [put, { delete: this.#waitingKey }] : [put])
   }
 
-  /** Does nothing if there has been another purge since. */
+  /** Clears the intent, unless there has been another purge since `dueMs`. */
   async fulfil(dueMs: number): Promise<void> {
     if (this.dueMs === dueMs) await this.#deps.table.write([{ delete: this.#dueKey }])
   }

@@ -16,7 +16,7 @@ export interface RetentionDeps {
   rights?: Rights | undefined
 }
 
-/** What is absent stays as it is. A budget of 0 is none. */
+/** Omitted fields stay unchanged. A budget of 0 removes the budget. */
 export interface RetentionChange {
   keepMs?: number | undefined
   historyMaxBytes?: number | undefined
@@ -73,7 +73,10 @@ export class Retention {
     return isPending ? Number.POSITIVE_INFINITY : this.keepMs
   }
 
-  /** Machines on an older release apply the initial period, and what one machine deletes is deleted on all. */
+  /**
+   * The shorter period that really applies, if any, and the machines that cause it. An older potluck applies the
+   * initial period, and versions that one machine deletes are deleted on all.
+   */
   limit(others: readonly Head[]): { keepMs: number; machines: string[] } | undefined {
     const machines = others.filter((head) => !head.readsRetention).map((head) => head.machine)
     return machines.length > 0 && this.keepMs > this.#initialMs ? { keepMs: this.#initialMs, machines } : undefined

@@ -38,6 +38,6 @@ test('only absent machines with the whole folder, and those that may not write, 
   fc.assert(property, { seed: Number(process.env.POTLUCK_TEST_SEED ?? 1) })
 })
 
-test('without a majority the silent members are waited for', () => {
+test('without a majority, unreachable members are waited for', () => {
   assert.deepEqual([awaitedMachines([], ['a'], 3), awaitedMachines([], ['b', 'a'], 4)], [[], ['a', 'b']])
 })

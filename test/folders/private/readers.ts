@@ -1,4 +1,4 @@
-// What the tests of private folders with real peers share.
+// Helpers for the tests of private folders with real peers.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -28,7 +28,7 @@ async function setUp() {
   }
   const tell = (records, peer, files) => {
     const root = plainCid(new Uint8Array(32).fill(files))
-    return records.tell(id, { peer, root, grouped: root, machine: 'm', atMs: 0, files, bytes: 0, isWhole: true })
+    return records.publishHead(id, { peer, root, grouped: root, machine: 'm', atMs: 0, files, bytes: 0, isWhole: true })
   }
   return { anna, ben, id, held, open, tell }
 }

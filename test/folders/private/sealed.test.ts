@@ -4,9 +4,9 @@ import { createHash } from 'node:crypto'
 import test from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
+import { LiveIndex } from '../../../src/content/pins/groups/live-index.ts'
 import { FolderKey, plainCid, sealingBytes } from '../../../src/core/sealed.ts'
 import { folderHashOf, formatRecoveryKey, parseRecoveryKey, seedOf } from '../../../src/folders/private/recovery-key.ts'
-import { LiveIndex } from '../../../src/content/pins/groups/live-index.ts'
 
 const counting = (length) => Uint8Array.from({ length }, (_, at) => at)
 const hex = (bytes) => Buffer.from(bytes).toString('hex')

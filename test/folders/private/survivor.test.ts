@@ -1,13 +1,13 @@
 // What a kit gets from a survivor beyond the groups, and what a restore reports. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { OpenFolder } from '../../../src/folders/open/open-folder.ts'
 import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
-import { Coordinator } from '../../../src/content/records/coordinator.ts'
+import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
+import { OpenFolder } from '../../../src/folders/open/open-folder.ts'
 import { Doors } from '../../../src/lab/sim/kits/doors.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
-import { client, grant } from '../../peer/buckets/buckets.ts'
 import { fileOf, worldOf } from '../../content/pool/world.ts'
+import { client, grant } from '../../peer/buckets/buckets.ts'
 
 const [whole, { name, root }] = [{ role: 'whole' }, poolFolder]
 const [old, latest] = [fileOf('old'), fileOf('latest')]
@@ -90,7 +90,7 @@ test('a commit is recovered from a member that cannot read it, and has only stag
   away.cutOff()
   await world.cluster.time.run(60_000)
   t.mock.method(Grouping.prototype, 'step', () => new Promise(() => {}))
-  t.mock.method(Coordinator.prototype, 'replicate', () => new Promise(() => {}))
+  t.mock.method(QuorumCoordinator.prototype, 'replicate', () => new Promise(() => {}))
   const folders = new Map([program.folder.options.id, name].map((one) => [one, true]))
   await world.call(client(program, name, { ...grant, folders }).put('thesis', latest.bytes))
   await leaveOnly(t, world, survivor)

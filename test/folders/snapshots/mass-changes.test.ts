@@ -152,7 +152,7 @@ test('an undo right after the next mass change is no part of it', async () => {
   assert.deepEqual([anna.disk.tree, await anna.reports()], [before, []])
 })
 
-test('what an undo deletes and brings back is no part of the mass change just before it', async () => {
+test('the files that an undo deletes and restores are not part of the mass change just before it', async () => {
   using world = await filled([whole])
   const [anna] = world
   const others = numbered(30, 'e')
@@ -228,11 +228,11 @@ test('a machine that was away does not report a dismissed mass change again', as
   assert.equal(new Set(world.map(({ program }) => program.folder.state.root)).size, 1)
 })
 
-test('with an outdated member the report and the state before stay on each machine, and the folder keeps its form', async () => {
+test('with an outdated member, the report and its snapshot stay local to each machine, and the folder keeps its form', async () => {
   using world = await filled([whole])
   const [anna] = world
   const before = anna.disk.tree
-  anna.program.folder.state.requireUpgraded = () =>
+  anna.program.folder.state.policy.requireUpgraded = () =>
     Promise.reject(Object.assign(new Error(), { code: 'UPGRADE_NEEDED' }))
   anna.disk.remove('d')
   await world.run(6_000)
@@ -248,7 +248,7 @@ test('with an outdated member the report and the state before stay on each machi
   assert.deepEqual(await anna.labels(), [])
 })
 
-test('the state before expires after 180 days that have really passed, and undoing it late is no new mass change', async () => {
+test('the snapshot of a mass change expires after 180 days of real time, and a late undo is not a new mass change', async () => {
   using world = await filled([whole])
   const [anna] = world
   anna.write(paths, (path) => `garbage ${path}`)
@@ -263,7 +263,7 @@ test('the state before expires after 180 days that have really passed, and undoi
   assert.deepEqual(await anna.labels(), [])
 })
 
-test('a history budget does not remove what a mass change has destroyed before the state before it is kept', async () => {
+test('a history budget does not purge the files that a mass change destroyed until they are in a snapshot', async () => {
   using world = await snapshotWorld([whole])
   const [anna] = world
   const large = paths.slice(0, 12)

@@ -1,0 +1,37 @@
+// Caches decoded nodes of a map. Once the cache is full, a node stays only if it is decoded twice in a short time. A
+// pass over a large folder therefore evicts nothing, and V8 frees its nodes cheaply, in the young generation.
+import { Lru } from '../../base/lru.ts'
+
+export class NodeCache<V extends { weight: number }> {
+  readonly #kept: Lru<string, V>
+  /** The last few nodes, which a pass reads several times in a row. */
+  readonly #recent: Lru<string, V>
+  /** The weights of nodes that were not kept. */
+  readonly #passed: Lru<string, number>
+  #isFull = false
+
+  constructor({ keptWeight, recentWeight }: { keptWeight: number; recentWeight: number }) {
+    this.#kept = new Lru(keptWeight, ({ weight }) => weight)
+    this.#recent = new Lru(recentWeight, ({ weight }) => weight)
+    this.#passed = new Lru(keptWeight, (weight) => weight)
+  }
+
+  get(key: string): V | undefined {
+    return this.#recent.get(key) ?? this.#kept.get(key)
+  }
+
+  set(key: string, value: V): void {
+    if (this.#isFull && !this.#passed.delete(key)) {
+      this.#passed.set(key, value.weight)
+      this.#recent.set(key, value)
+      return
+    }
+    this.#recent.delete(key)
+    if (this.#kept.set(key, value).length > 0) this.#isFull = true
+  }
+
+  delete(key: string): void {
+    this.#recent.delete(key)
+    this.#kept.delete(key)
+  }
+}
