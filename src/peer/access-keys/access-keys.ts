@@ -9,16 +9,16 @@ import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
+import type { Found } from '../../content/records/types.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Components } from '../node/assemble.ts'
-import type { Found } from '../../content/records/types.ts'
-import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
 import {
@@ -52,7 +52,7 @@ export interface AccessKeysDeps {
 export class AccessKeys implements PeerKeys {
   readonly #deps: AccessKeysDeps
   readonly #turns = new Turns()
-  /** Belongs to the records of one cluster, which also end its watch. */
+  /** One key cache per `records` instance, that is, per cluster. Closing the records also ends the cache's watch. */
   readonly #caches = new WeakMap<
     Components['records'],
     Lru<string, { known: Promise<Known | undefined>; untilMs: number }>
@@ -104,7 +104,7 @@ export class AccessKeys implements PeerKeys {
     })
   }
 
-  /** A name that has been taken since `termsForDevice` gets a number. The secret is given to nobody. */
+  /** Appends a number to the name if it has been taken since `termsForDevice`. The key's secret is never returned. */
   createForDevice(terms: KeyTerms): Promise<{ id: string; name: string }> {
     return this.#deps.operations.run({}, (signal) =>
       this.#turns.run(async () => {
@@ -116,7 +116,7 @@ export class AccessKeys implements PeerKeys {
     )
   }
 
-  /** `refused`: the key exists and does not work here. Throws if its record cannot be read. */
+  /** A device key's grant, or why it has none. `refused`: it exists but does not work here. Throws if unreadable. */
   async stateOfDevice(id: string): Promise<Grant | 'refused' | 'removed' | 'unknown'> {
     const known = await this.#known(id)
     if (known) {
@@ -156,7 +156,7 @@ export class AccessKeys implements PeerKeys {
         throw invalid(`the key '${key.name}' worked only on the machine that made it; make a new one, and remove this`)
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
       if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
-      // It must not gain the rights of its new maker.
+      // The key must not gain the rights of this machine, which becomes its creator.
       const mayWrite = (folder: string): boolean =>
         !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
       const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
@@ -165,7 +165,7 @@ export class AccessKeys implements PeerKeys {
       return { ...info, changed: true }
     })
 
-  /** The keys that have stopped working without being removed. It asks nobody in a cluster in which no machine has lost a right. */
+  /** The keys that have stopped working without being removed. Reads no records unless a machine has lost a right. */
   async ended(options: Abortable): Promise<EndedKey[]> {
     const { ledger, members } = this.#deps.needMember()
     const hasLostRights =
@@ -186,14 +186,20 @@ export class AccessKeys implements PeerKeys {
     return typeof grant === 'string' && grant in endings ? (grant as keyof typeof endings) : undefined
   }
 
-  /** Undefined for an unknown key, for one that does not work here, and for a device's. Throws if its record cannot be read. */
+  /**
+   * The grant of a key. Undefined if the key is unknown, does not work here, or belongs to a device. Throws if its
+   * record cannot be read.
+   */
   async byId(id: string): Promise<Grant | undefined> {
     const known = isKeyId(id) ? await this.#known(id) : undefined
     const grant = known && !known.key.isDevice ? this.#grantOf(known) : undefined
     return typeof grant === 'string' ? undefined : grant
   }
 
-  /** The same for a password or a bearer token. Only S3 tells appending from replacing, so here an append-only key is read-only. */
+  /**
+   * Like `byId`, for a password or bearer token. Only S3 distinguishes appending from replacing, so an append-only key
+   * is read-only here.
+   */
   async bySecret(secret: string): Promise<Grant | undefined> {
     const grant = await this.byId(idOf(secret))
     const [given, expected] = [secret, grant?.secret ?? ''].map((text) => sha256(Buffer.from(text)))
@@ -201,7 +207,7 @@ export class AccessKeys implements PeerKeys {
     return grant?.isAppendOnly ? { ...grant, isReadOnly: true } : grant
   }
 
-  /** Calls `end` if the key stops working before the result is disposed of, so that no request outlasts a revocation. */
+  /** Checks a key periodically until the result is disposed of, and calls `end` if the key has stopped working. */
   onRevoked(id: string, end: () => void): Disposable {
     const { clock } = this.#deps
     let isOver = false
@@ -224,10 +230,10 @@ export class AccessKeys implements PeerKeys {
     const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
-    // A member that is cut off goes on with what it knew, as one that owns the record does.
+    // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
     const known = records.get(keyPrefix + id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
-    // A key that another machine has just made must work at once.
+    // Do not cache a miss: a key that another machine has just created must work at once.
     const forget = (): void => void cache.delete(id)
     known.then((found) => found ?? forget(), forget)
     return known
@@ -242,7 +248,8 @@ export class AccessKeys implements PeerKeys {
     records.watch(keyPrefix, (found) => {
       const id = found.key.slice(keyPrefix.length)
       const cached = cache.get(id)
-      // The news of a key's creation can follow its first use, and must not take away what a cut-off member goes on with.
+      // The notification of a key's creation can arrive after its first use. Expire the entry instead of deleting it,
+      // so that it remains as a fallback while this member is offline.
       if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
       else cache.delete(id)
       this.onChange(id)
@@ -335,7 +342,7 @@ export class AccessKeys implements PeerKeys {
     return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
   }
 
-  /** Undefined if there is none. */
+  /** The names of all plain folders, or undefined if there are none. */
   async #plainFolders(signal: AbortSignal): Promise<string[] | undefined> {
     const all = await Array.fromAsync(this.#deps.needFolders().plain.known({ signal }), ({ name }) => name)
     if (all.length > keyLimits.foldersMax)
@@ -359,7 +366,7 @@ export class AccessKeys implements PeerKeys {
   }
 }
 
-/** A removal wins over a concurrent write. */
+/** Decodes a key's record. Undefined if it is malformed or removed; a removal wins over a concurrent write. */
 function knownIn({ key, siblings }: Found): Known | undefined {
   const [first] = siblings
   if (!first?.value || siblings.some(({ value }) => !value)) return undefined

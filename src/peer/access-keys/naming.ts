@@ -1,4 +1,4 @@
-// What a user may ask of a key, and how keys are named and found by name.
+// Validates the options of a new access key, generates its name and secret, and finds keys by name.
 // access-keys.ts stores them.
 import type { Random } from '../../base/random.ts'
 import { NodeError } from '../home/errors.ts'

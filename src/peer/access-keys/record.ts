@@ -8,18 +8,18 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import type { FolderKey } from '../../core/sealed.ts'
 import { bytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
-import { NodeError } from '../home/errors.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
 import { recipientsIn } from '../../network/rights/keys.ts'
 import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
+import { NodeError } from '../home/errors.ts'
 
 export const keyLimits = {
   keysMax: 1_000,
   foldersMax: 64,
   /** 240 bits, written as the 40 characters that S3 clients expect. */
   secretBytes: 30,
-  /** How long a key is used without reading its record again, in case the news of its removal was lost. */
+  /** How long a key is cached before its record is read again, in case the notification of its removal was lost. */
   cachedMs: 5_000,
   /** How often the key of a request under way is looked up again. */
   recheckMs: 1_000,
@@ -35,11 +35,11 @@ const stored = map('access key', {
   folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
   isReadOnly: flag,
   isDevice: maybe(flag),
-  /** `isReadOnly` is then set too, for releases that do not know this field. */
+  /** `isReadOnly` is then set too, for potluck versions that do not know this field. */
   isAppendOnly: maybe(flag),
-  /** The secret is encrypted to the machine that made it, beneath the keys of any private folders. */
+  /** An admin key's secret is first encrypted to the machine that made it, then with any private folders' keys. */
   isAdmin: maybe(flag),
-  /** An admin has taken it over from a machine that may still know its secret. */
+  /** An admin took the key over with `key keep`. The machine that created it may still know its secret. */
   isKept: maybe(flag),
 })
 export type StoredKey = TypeOf<typeof stored>
@@ -56,15 +56,17 @@ export interface Grant {
   readonly name: string
   readonly secret: string
   readonly isReadOnly: boolean
-  /** It replaces and deletes nothing but restic's locks, and changes no settings. */
+  /** The key can replace or delete only restic's lock files, and cannot change settings. */
   readonly isAppendOnly?: boolean
-  /** It may bypass governance mode and lift a legal hold. */
+  /** The key may bypass the governance mode of S3 Object Lock, and lift a legal hold. */
   readonly isAdmin?: boolean
-  /** Undefined: all plain folders. Otherwise by name, or by ID if it is private, whether it may be changed. */
+  /**
+   * Maps each allowed folder (by name, or by ID if private) to whether it is writable. Undefined: all plain folders.
+   */
   readonly folders: ReadonlyMap<string, boolean> | undefined
 }
 
-/** The ID follows from the secret, so that a bearer token finds its record. */
+/** The ID is derived from the secret, so that a key's record can be found from a bearer token alone. */
 export function idOf(secret: string): string {
   return `PK${base32upper.baseEncode(sha256(Buffer.from(`potluck access key 1\n${secret}`))).slice(0, 18)}`
 }
@@ -87,7 +89,7 @@ export interface Known {
   atMs: number
 }
 
-/** Why a key has ended on all machines, although nobody has removed it. */
+/** The reasons why a key can stop working on all machines without having been removed. */
 export const endings = {
   makerGone: 'the machine that made it is no longer a member',
   makerDemoted: 'the machine that made it has lost its rights',
@@ -103,7 +105,7 @@ export const refusals = {
 }
 export type Refusal = keyof typeof refusals
 
-/** Decrypts the secret. `isExposed`: a machine that no longer reads one of its private folders could do the same. */
+/** Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. */
 export function secretOf(
   { state, keys, envelopes, self }: Rights,
   { id, key }: Known,
@@ -138,7 +140,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
   const allowed = {
     isReadOnly: onlyReads(key),
     isAppendOnly: key.isAppendOnly === true,
-    isAdmin: isAdmins(state, known),
+    isAdmin: hasAdminRights(state, known),
   }
   return { id, name: key.name, secret: secret.text, ...allowed, folders }
 }
@@ -146,7 +148,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly
 
 /** A key has the rights of an admin only while every machine that may have read its secret is an admin. */
-export function isAdmins(state: State, { key, maker, atMs }: Known): boolean {
+export function hasAdminRights(state: State, { key, maker, atMs }: Known): boolean {
   if (roleIn(state, maker) !== 'admin' || key.isReadOnly || key.isDevice || key.isKept) return false
   if (key.isAdmin) return true
   const others = [...(state.machines?.values() ?? [])].filter(({ standing }) => standing !== 'admin')

@@ -9,13 +9,13 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
+import { failedCheck, passedCheck } from '../health/safety.ts'
 import { writeSettings } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { chooseFreePorts, type Ports } from '../home/free-ports.ts'
 import type { Home } from '../home/home.ts'
 import { isTaken, runningPeerProcess } from '../home/lock.ts'
 import type { Operations } from '../operations/in-flight.ts'
-import { ill, well } from '../health/safety.ts'
 import { type HostSystem, hostSystem } from './host-system.ts'
 import { asOwner, hasFilesOfRoot, type Owner, ownerOf } from './owners.ts'
 import { type Machine, type Service, serviceFor } from './system-services.ts'
@@ -27,7 +27,7 @@ interface AutostartDeps {
 }
 
 const lingerAdvice = "'sudo loginctl enable-linger $USER'"
-/** Users may not decide that themselves on a Debian without polkit. */
+/** Shown if systemd's lingering (running after logout) could not be enabled, as on Debian without polkit. */
 export const lingerWarning = `it ends when you log out, until you type ${lingerAdvice}`
 
 type Placed = Service & { owner?: Owner | undefined }
@@ -43,7 +43,7 @@ export class Autostart {
     this.#system = system
   }
 
-  /** Throws SERVICE_FAILED where there is no service manager. */
+  /** This home directory's service, whether installed or not. Throws SERVICE_FAILED without a service manager. */
   async need(): Promise<Placed> {
     const service = await this.#find()
     if (service) return service
@@ -63,13 +63,13 @@ export class Autostart {
     return { available: true, installed, enabled, running, name, file, log, ...starts }
   }
 
-  /** The service whose file names this home, whoever has installed it. It starts no process. */
+  /** The service whose file names this home directory, whether this user or root installed it. Spawns no process. */
   async installed(): Promise<Service | undefined> {
     const machine = await this.#system.machine({ assumesSystemd: true })
     return await this.#firstInstalled(() => [this.#serviceOn(machine), ...this.#systemServices(machine)])
   }
 
-  /** The home of the default system service, unless it is this one. This user may be unable to read it. */
+  /** The default system service's home directory, unless it is this peer's. This user may be unable to read it. */
   async otherSystemHome(): Promise<string | undefined> {
     const machine = await this.#system.machine({ assumesSystemd: true })
     const [service] = await Promise.try(() => this.#systemServices(machine)).catch(() => [])
@@ -92,13 +92,16 @@ export class Autostart {
     const status = (await this.installed()) && (await this.status())
     if (!status?.installed) return undefined
     const { name, enabled, starts } = status
-    if (!enabled) return ill('service', `${name} is disabled`, `'${this.#command} install' enables it`)
+    if (!enabled) return failedCheck('service', `${name} is disabled`, `'${this.#command} install' enables it`)
     return starts === 'session'
-      ? ill('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
-      : well('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
+      ? failedCheck('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
+      : passedCheck('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
   }
 
-  /** The user for whom root acts here. A service that has run as root has left root's files, so it stays root's. */
+  /**
+   * When run as root: the user who owns the home directory. Undefined if the peer has run as root, because the home
+   * directory then has root's files and the service must keep running as root.
+   */
   async otherOwner(): Promise<Owner | undefined> {
     if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
     const [service, { path }] = [await this.installed(), this.#home]
@@ -107,7 +110,7 @@ export class Autostart {
     return wasRoot || isRunByRoot ? undefined : ownerOf(path)
   }
 
-  /** Starts or restarts it, without waiting for its peer. */
+  /** Starts or restarts the service, without waiting for its peer. */
   async start(): Promise<Service> {
     const service = await this.needInstalled()
     await this.run(service.start)
@@ -165,19 +168,22 @@ export class Autostart {
             `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
           )
         })
-      // The service waits for this file, since the disk of the home may come later.
+      // The service waits for this file to appear, since the disk of the home directory may be mounted late.
       if ((await home.readFile('config.json')) === undefined) await writeSettings(home, {})
       return isRunning ? {} : await chooseFreePorts(home)
     })
   }
 
-  /** `isRefused`: asking to linger has just failed, which it also does if an administrator has allowed it already. */
+  /**
+   * When the service starts. `isRefused`: `loginctl enable-linger` has just failed. That alone is not conclusive, since
+   * it also fails if an administrator has already enabled lingering.
+   */
   async #starts(
     { needsLogin, lingers }: Service,
     { isRefused }: { isRefused?: boolean | undefined } = {},
   ): Promise<InstalledService['starts']> {
     if (!lingers) return needsLogin ? 'login' : 'boot'
-    // It fails for a user who neither lingers nor is logged in.
+    // The query fails for a user who is not logged in and has lingering disabled.
     const answer = /Linger=(yes|no)/.exec(await this.#system.run(lingers).catch(() => 'Linger=no'))?.[1]
     return answer === 'no' || (answer === undefined && isRefused) ? 'session' : 'boot'
   }
@@ -207,7 +213,10 @@ export class Autostart {
     throw new NodeError('SERVICE_FAILED', `the service ${service.name} starts another home, ${other}; ${advice}`)
   }
 
-  /** The name of a service has only the last part of the path, which homes can share. A home that has moved away has no claim. */
+  /**
+   * The other home directory that this service's file starts, if any. Service names contain only the last path segment,
+   * so two home directories can collide. One that no longer exists is ignored.
+   */
   async #otherHome({ file, homeIn }: Service): Promise<string | undefined> {
     const other = homeIn(await readFile(file, 'utf8').catch(() => ''))
     if (other === undefined || !existsSync(join(other, 'config.json'))) return undefined
@@ -247,7 +256,7 @@ export class Autostart {
   }
 
   async #firstInstalled(services: () => (Service | undefined)[]): Promise<Service | undefined> {
-    // A path that no service can have has none.
+    // `services` throws for a path that a service file cannot express. No service can be installed for such a path.
     for (const service of await Promise.try(services).catch(() => [])) {
       const home = service?.homeIn(await readFile(service.file, 'utf8').catch(() => ''))
       if (home !== undefined && (await this.#isOwnHome(home))) return service
@@ -255,7 +264,7 @@ export class Autostart {
     return undefined
   }
 
-  /** Releases before 0.4.0 gave the short name only to the default home of root. */
+  /** The system service under both possible names. Before 0.4.0, only root's default home got the short name. */
   #systemServices(machine: Machine, owner?: Owner): (Service | undefined)[] {
     return [true, false].map((isDefaultHome) => this.#serviceOn({ ...machine, uid: 0 }, { owner, isDefaultHome }))
   }

@@ -21,7 +21,7 @@ export interface HostSystem {
   launch(command: readonly string[]): Promise<void>
 }
 
-const launcher = fileURLToPath(new URL('../../cli/launch.js', import.meta.url))
+const launcher = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta.url))
 const realPath = (path: string): string | undefined => (existsSync(path) ? realpathSync(path) : undefined)
 
 export const hostSystem: HostSystem = {
@@ -32,7 +32,8 @@ export const hostSystem: HostSystem = {
     hasSystemd: platform.name === 'linux' && (options?.assumesSystemd || (await runsSystemd())),
   }),
   command() {
-    // The path that was typed may be a link that survives upgrades. In a program that uses the library, it is another script.
+    // Prefer the script path as typed, which may be a symbolic link that survives upgrades. Ignore it if it is not the
+    // launcher, as in a program that uses the library.
     const [, typed = ''] = process.argv
     return serviceCommand({
       execPath: process.execPath,
@@ -60,10 +61,10 @@ export const hostSystem: HostSystem = {
   },
 }
 
-/** True where systemd has started the machine: in most containers it has not, also where it is installed. */
+/** True if systemd booted the machine. In most containers it did not, even if it is installed. */
 function runsSystemd(): Promise<boolean> {
   return new Promise((resolve) => {
-    // What it says counts: its exit code is that of an error as soon as any service has failed.
+    // Use the output, not the exit code, which is nonzero as soon as any service has failed.
     execFile('systemctl', ['is-system-running'], (_error, said) => resolve(!/^(offline|unknown)?$/.test(said.trim())))
   })
 }

@@ -1,4 +1,5 @@
-// For root: whose a home is, and acting as that user, so that the home gets no files that its peer cannot change.
+// Lets root find the owner of a home directory and act as that user, so that root creates no files there that the peer
+// cannot change.
 import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -11,7 +12,7 @@ export interface Owner {
   userHome: string
 }
 
-/** Undefined if it is root's. A missing home belongs to the owner of the directory that it will be in. */
+/** Undefined if root owns the path. A path that does not exist yet takes the owner of its nearest existing parent. */
 export function ownerOf(path: string): Owner | undefined {
   if (!existsSync(path)) return ownerOf(dirname(path))
   const { uid } = statSync(path)
@@ -33,7 +34,7 @@ export function hasFilesOfRoot(home: string): boolean {
   return names.some((name) => lstatSync(join(home, name), { throwIfNoEntry: false })?.uid === 0)
 }
 
-/** Node.js looks up only the effective user. */
+/** Looks up a user's account. It briefly becomes that user, because Node.js can look up only the effective user. */
 function accountOf(uid: number): Owner {
   process.seteuid?.(uid)
   try {
@@ -48,7 +49,7 @@ function accountOf(uid: number): Owner {
   }
 }
 
-/** It changes the whole process, so no peer may be running in it. */
+/** Runs `work` as `owner`. This changes the effective user of the whole process, so no peer may be running in it. */
 export async function asOwner<T>(owner: Owner | undefined, work: () => Promise<T>): Promise<T> {
   if (!owner) return await work()
   const gid = process.getegid?.() ?? 0

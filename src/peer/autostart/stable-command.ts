@@ -1,5 +1,5 @@
-// The command that a service runs. `process.execPath` has its symbolic links resolved, so it often names a directory with a version
-// number that the next upgrade of Node.js removes. Pure.
+// Builds the command that a service runs, from paths that survive upgrades where possible. `process.execPath` has its
+// symbolic links resolved, so it often names a versioned directory that the next upgrade of Node.js removes. Pure.
 import { basename, delimiter, isAbsolute, join } from 'node:path'
 import { heapFlags } from '../node/heap.ts'
 
@@ -15,7 +15,7 @@ export interface Invocation {
 
 export interface ServiceCommand {
   command: string[]
-  /** A path in it that an upgrade may remove, if no better one was found. */
+  /** A path in `command` that an upgrade may remove, if no stable alternative was found. */
   versionedPath: string | undefined
 }
 
@@ -25,7 +25,7 @@ const temporary = /fnm_multishells|node_modules[\\/]\.bin|^\/(tmp|run\/user|var\
 
 export function serviceCommand(invocation: Invocation): ServiceCommand {
   const { execPath, script, isSingleExecutable } = invocation
-  // It contains the program and its flags.
+  // The single executable already contains the script and its flags.
   if (isSingleExecutable) return { command: [execPath], versionedPath: undefined }
   const [node, program] = [stablePath(execPath, invocation), stablePath(script, invocation)]
   return { command: [node, ...heapFlags, program], versionedPath: [node, program].find((path) => versioned.test(path)) }

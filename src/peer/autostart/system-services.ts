@@ -1,10 +1,10 @@
-// The service that starts a peer with the machine: which of the system's managers does that, what it is told, and the commands
-// for it. Nothing is run or written here.
+// Describes the service that starts a peer with the machine: the service file for systemd, launchd or Windows, and the
+// commands that control it. Nothing is run or written here.
 import { basename } from 'node:path'
 import type { Owner } from './owners.ts'
 import { windowsLoginItem } from './windows-login.ts'
 
-/** As much of a machine as matters. */
+/** The facts about a machine that determine its service. */
 export interface Machine {
   platform: string
   /** 0 is root. */
@@ -17,9 +17,9 @@ export interface Machine {
 export interface ServiceOptions {
   /** The home of the peer. */
   home: string
-  /** Whether that is the home without `--home`: one more peer on the machine has a service of its own. */
+  /** True for the home directory that is used without `--home`. Any other gets a service name with a suffix. */
   isDefaultHome: boolean
-  /** What starts potluck, without its arguments. */
+  /** The command that starts potluck, without potluck's own arguments. */
   command: readonly string[]
   /** Different for every installation. */
   installId: string
@@ -35,34 +35,34 @@ export interface Service {
   homeIn(text: string): string | undefined
   /** Only of a system service: whether an existing `file` runs it as root, given its text. */
   runsAsRoot?(text: string): boolean
-  /** Registers it for the next login or boot, without starting it. */
+  /** Commands that register the service for the next login or boot, without starting it. */
   enable: string[][]
-  /** Succeeds while it is registered. Undefined where the file alone registers it. */
+  /** A command that succeeds while the service is registered. Undefined where the file alone registers it. */
   isEnabled?: string[]
-  /** Its output matches while the user has switched off the registered service. */
+  /** A command whose output matches `output` while the user has switched off the registered service. */
   switchedOff?: { command: string[]; output: RegExp }
-  /** Starts it now, once it is enabled. */
+  /** Commands that start or restart the enabled service now. */
   start: string[][]
   stop: string[][]
-  /** Lets it go on without a session. Undefined where it does anyway. */
+  /** Keeps the service running after logout (systemd's lingering). Undefined where that does not apply. */
   linger?: string[]
-  /** Prints `Linger=no` while it does not. */
+  /** Prints `Linger=no` while lingering is disabled. */
   lingers?: string[]
-  /** Unregisters it, and leaves its process running. */
+  /** Commands that unregister the service and leave its process running. */
   disable: string[][]
-  /** Unregisters it, and stops it where a service manager has started it. */
+  /** Commands that unregister the service, and stop it if a service manager has started it. */
   remove: string[][]
-  /** Succeeds while it runs. Undefined where there is no service manager to ask. */
+  /** A command that succeeds while the service runs. Undefined where there is no service manager to ask. */
   status?: string[]
-  /** Without a service manager: starts it now, and runs for as long as the peer does. */
+  /** Without a service manager: a command that starts the peer now, and runs for as long as the peer does. */
   launch?: string[]
-  /** It starts when the user logs in, not with the machine. */
+  /** The service starts when the user logs in, not with the machine. */
   needsLogin?: boolean
-  /** Where the log is read. */
+  /** The log file, or the command that shows the log. */
   log: string
 }
 
-/** Undefined where none of systemd, launchd and Windows starts things. */
+/** Undefined unless the machine runs Windows, macOS, or Linux with systemd. */
 export function serviceFor(machine: Machine, options: ServiceOptions): Service | undefined {
   const suffix = options.isDefaultHome ? '' : `-${basename(options.home).replace(/[^\w]/g, '') || 'peer'}`
   if (machine.platform === 'win32') {
@@ -98,6 +98,8 @@ ExecStart=${[...shell, ...command, '--home', home, 'start', '--no-create'].map(q
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
+# The peer lowers its own priority, but that counts only within its control group.
+CPUWeight=30
 
 [Install]
 WantedBy=${forSystem ? 'multi-user' : 'default'}.target
@@ -141,7 +143,7 @@ function launchd({ uid, userHome }: Machine, { home, command, owner }: ServiceOp
   const unload = `launchctl bootout ${domain}/${name}; for _ in $(seq 30); do ${isLoaded} || break; sleep 1; done`
   const peer = [...command, '--home', home, 'start', '--no-create', '--log', 'text']
   const words = ['/bin/sh', '-c', start, 'potluck', home, ...peer]
-  // One that was only enabled is not loaded before the next login.
+  // Ignore a failure of `bootout`: a job that was enabled but never started is not loaded until the next login.
   const stop = [['/bin/sh', '-c', `${unload}; ! ${isLoaded}`]]
   return {
     name,
@@ -156,6 +158,7 @@ function launchd({ uid, userHome }: Machine, { home, command, owner }: ServiceOp
 ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
   </array>
   <key>RunAtLoad</key><true/>
+  <key>MaterializeDatalessFiles</key><true/>
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
   <key>ThrottleInterval</key><integer>10</integer>
   <key>StandardErrorPath</key><string>${markup(launchLog)}</string>
@@ -168,10 +171,14 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
         ?.replace(/&lt;/g, '<')
         .replace(/&gt;/g, '>')
         .replace(/&amp;/g, '&'),
-    // launchd loads the files of that directory at login or boot.
-    enable: [],
+    // launchd loads the files of that directory at login or boot, unless they are disabled. Over SSH the domain may not exist.
+    enable: [['/bin/sh', '-c', `launchctl enable ${domain}/${name} || true`]],
+    switchedOff: {
+      command: ['launchctl', 'print-disabled', domain],
+      output: new RegExp(`"${RegExp.escape(name)}" => (disabled|true)`),
+    },
     disable: [],
-    // An older one may still be there.
+    // An earlier version of the job may still be loaded.
     start: [['/bin/sh', '-c', `${unload}; exec launchctl bootstrap ${domain} "$1"`, name, file]],
     stop,
     remove: stop,
@@ -183,12 +190,12 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
   }
 }
 
-/** A word of a command line, where systemd reads `$` too. */
+/** Quotes an argument for a systemd command line, where `$` must be escaped too. */
 function quoted(text: string): string {
   return word(text).replace(/\$/g, '$$$$')
 }
 
-/** systemd reads `%` everywhere, and quotes as C does. */
+/** Quotes a value for a unit file. systemd expands `%` everywhere, and uses C-style escapes. */
 function word(text: string): string {
   return JSON.stringify(text).replace(/%/g, '%%')
 }

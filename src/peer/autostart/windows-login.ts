@@ -66,7 +66,7 @@ while (isCurrent()) {
     install: [approve, register],
     isEnabled: [windowsProgram('reg'), 'query', runKey, '/v', name],
     switchedOff: { command: approval('query'), output: /REG_BINARY\s+\w[13579BDF]/i },
-    // Deleting fails if the user has already removed the value.
+    // Add each value before deleting it, because deleting fails if the user has already removed it.
     remove: [
       register,
       [windowsProgram('reg'), 'delete', runKey, '/v', name, '/f'],
@@ -77,14 +77,14 @@ while (isCurrent()) {
   }
 }
 
-/** Windows expands %NAME% even in quotes. A backslash before the closing quote would escape it. */
+/** Quotes an argument. Refuses `%`, which Windows expands even in quotes, and `"`. Doubles trailing backslashes. */
 function quoted(word: string): string {
   if (/[%"]/.test(word))
     throw new NodeError('SERVICE_FAILED', `a path with % or " cannot be used for a start at login: ${word}`)
   return `"${word.replace(/\\+$/, '$&$&')}"`
 }
 
-/** In ASCII, because the script is read in the system's code page. */
+/** A JScript string literal in pure ASCII, because the script is read in the system's code page. */
 function literal(text: string): string {
   return JSON.stringify(text).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

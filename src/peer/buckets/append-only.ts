@@ -1,4 +1,4 @@
-// What an append-only key may write: new keys, and anything among restic's locks, which every backup creates and deletes.
+// What an append-only access key may write: new objects, and restic's lock files, which each backup creates and deletes.
 import { CoreError } from '../../core/block.ts'
 import type { KeyVersions } from '../../folders/bucket/key-versions.ts'
 import type { Nodes } from '../../folders/map/nodes.ts'
@@ -7,12 +7,12 @@ import type { State } from '../../folders/map/types.ts'
 export const appendOnly = (what: string): CoreError =>
   new CoreError('ROLE_REFUSED', `this key is append-only, and cannot ${what}`)
 
-/** Below a prefix only restic's own names count, since any directory may be called `locks`. */
+/** True for a file in the top-level `locks/`. Deeper ones need restic's naming: any directory may be called `locks`. */
 export function isResticLock(key: string): boolean {
   return /^locks\/[^/]+$|\/locks\/[0-9a-f]{64}$/.test(key)
 }
 
-/** True if writing the key would replace a version, or take the name of a file on the disks, as `a/b` takes that of `a`. */
+/** True if writing the object would replace a version or a file. Writing `a/b` replaces a file `a` by a directory. */
 export async function displaces(nodes: Nodes, { top }: State, versions: KeyVersions): Promise<boolean> {
   const { names } = versions.place
   const isLock = isResticLock(versions.key)

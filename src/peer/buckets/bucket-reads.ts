@@ -1,5 +1,5 @@
-// The reading half of a bucket. Each read of objects first brings the folder up to its register.
-// buckets.ts adds the writes.
+// The reading half of a bucket; buckets.ts adds the writes. Each read of objects first applies the writes that other
+// members have committed to the folder.
 import { Lru } from '../../base/lru.ts'
 import { decoded, type LifecycleRule, lifecycleRules } from '../../folders/bucket/formats.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
@@ -16,7 +16,7 @@ import { versionsIn } from '../../folders/objects/rows.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Bucket, BucketOptions, ObjectInfo, ObjectVersion, Page } from './objects.ts'
 
-/** By the CID of their directory. Every GET and PUT needs them. */
+/** Caches lifecycle rules by the CID of the directory that stores them. Every GET and PUT needs them. */
 const knownRules = new Lru<string, readonly LifecycleRule[]>(10 * bucketLimits.rulesMax, ({ length }) => length + 1)
 
 export async function rulesOf(nodes: Nodes, state: State): Promise<readonly LifecycleRule[]> {
@@ -32,7 +32,7 @@ export class BucketReads {
   protected readonly nodes: Nodes
   protected readonly committer: Committer
   protected readonly signal: AbortSignal
-  /** The state has every commit from before this request. */
+  /** True once the folder's state includes every commit from before this request. */
   protected isSynced = false
   readonly #index: ObjectIndex
   readonly #onMinorityRead: BucketOptions['onMinorityRead']
@@ -127,7 +127,7 @@ export class BucketReads {
   }
 }
 
-/** A bucket that has never had versioning lists the folder's own versions. */
+/** Yields a key's S3 versions, or the folder's own file versions if the bucket has never had versioning. */
 async function* listed(versions: KeyVersions, after: string | undefined): AsyncGenerator<ObjectVersion> {
   if (versions.settings.versioning) {
     for await (const one of versions.all(after)) yield { ...infoOf(one), isLatest: one.id === versions.latest?.id }

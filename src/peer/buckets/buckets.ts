@@ -5,9 +5,9 @@ import type { KeyVersion } from '../../folders/bucket/key-versions.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
 import {
-  type Asker,
   annotated,
   configured,
+  type LockContext,
   protectionOf,
   unannotated,
   withDefault,
@@ -15,18 +15,18 @@ import {
 import { documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
-import type { DraftPut } from '../../folders/state/draft.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { State } from '../../folders/map/types.ts'
-import { requireDepth } from '../../folders/state/move.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
 import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { DraftPut } from '../../folders/state/draft.ts'
+import { requireDepth } from '../../folders/state/move.ts'
+import type { Grant } from '../access-keys/record.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
-import type { Grant } from '../access-keys/record.ts'
 import { appendOnly, displaces, isResticLock } from './append-only.ts'
 import { BucketReads } from './bucket-reads.ts'
 import type {
@@ -78,7 +78,7 @@ class FolderBucket extends BucketReads implements Bucket {
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
       if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
-        // A client repeats a request whose answer it did not get.
+        // Accept an identical write as a no-op: a client retries a request whose response it did not get.
         if (
           current?.content.cid.equals(item.cid) &&
           current.extension &&
@@ -89,7 +89,7 @@ class FolderBucket extends BucketReads implements Bucket {
         throw appendOnly('replace an object')
       }
       requireLockEnabled(settings, annotations)
-      const asker = this.#asker()
+      const asker = this.#lockContext()
       return await versions.add(item, item ? withDefault(settings, annotations, asker) : unannotated, asker.nowMs)
     })
     const { latest } = await KeyVersions.of(this.nodes, after, key)
@@ -105,7 +105,7 @@ class FolderBucket extends BucketReads implements Bucket {
         throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
       deleted = version && infoOf(version)
       check?.(deleted && 'cid' in deleted ? deleted : undefined)
-      const why = version && protectionOf(version, this.#asker(bypasses))
+      const why = version && protectionOf(version, this.#lockContext(bypasses))
       if (why) throw new FoldersError('LOCKED', why)
       return version ? await versions.remove(version) : []
     })
@@ -120,7 +120,7 @@ class FolderBucket extends BucketReads implements Bucket {
     await this.#change(key, undefined, async (versions) => {
       requireLockEnabled(versions.settings, annotations)
       const before = await versions.find(versionId)
-      const after = before?.isMarker === false ? annotated(before, annotations, this.#asker(bypasses)) : before
+      const after = before?.isMarker === false ? annotated(before, annotations, this.#lockContext(bypasses)) : before
       result = after && infoOf(after)
       return after && after !== before ? versions.update(after) : []
     })
@@ -130,12 +130,12 @@ class FolderBucket extends BucketReads implements Bucket {
   requireLockable: Bucket['requireLockable'] = async (annotations) => {
     if (!hasLock(annotations)) return
     requireLockEnabled(await this.settings(), annotations)
-    annotated(unannotated, annotations, this.#asker())
+    annotated(unannotated, annotations, this.#lockContext())
   }
 
   configure: Bucket['configure'] = (change) =>
     this.#changeSettings('versioning', async (state) =>
-      settingsPuts(configured(await settingsOf(this.nodes, state), change, this.#asker())),
+      settingsPuts(configured(await settingsOf(this.nodes, state), change, this.#lockContext())),
     )
 
   setDocument: Bucket['setDocument'] = async (name, content) => {
@@ -175,8 +175,8 @@ class FolderBucket extends BucketReads implements Bucket {
     return this.folder.state.requireForm3(feature, { signal: this.signal })
   }
 
-  #asker(bypasses = false): Asker {
-    return { ...this.#objects.asker(), isAdmin: this.#grant.isAdmin === true, bypasses }
+  #lockContext(bypasses = false): LockContext {
+    return { ...this.#objects.lockContext(), isAdmin: this.#grant.isAdmin === true, bypasses }
   }
 }
 

@@ -4,20 +4,20 @@ import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
-import { Block, CoreError, codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { Table } from '../../core/ports.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import { oldestEndMs } from '../../folders/map/trees.ts'
-import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import type { Online } from '../node/online.ts'
-import { isPrivateId } from '../../network/rights/statement.ts'
 import { blockSpace, type DiskSpace, isSameDisk } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
+import { Block, CoreError, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { Table } from '../../core/ports.ts'
+import { oldestEndMs } from '../../folders/map/trees.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Grant } from '../access-keys/record.ts'
+import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
 import { bucketsOf } from './buckets.ts'
@@ -39,7 +39,7 @@ export type { Ingested, Use }
 export class ServedFolders {
   readonly buckets: Buckets
   readonly #deps: ServedFoldersDeps
-  /** By folder, its first merge of the other machines' states. Its workers keep it current afterwards. */
+  /** The folders that have merged the other machines' states once. Their workers keep them current afterwards. */
   readonly #caughtUp = new WeakSet<OpenFolder>()
 
   constructor(deps: ServedFoldersDeps) {
@@ -47,7 +47,10 @@ export class ServedFolders {
     this.buckets = bucketsOf(this, deps.needOnline)
   }
 
-  /** Runs a request as one operation of the peer, so that it ends when the peer stops. All other methods belong inside. */
+  /**
+   * Runs a request as one operation of the peer, so that it ends when the peer stops. Call all other methods from
+   * within `work`.
+   */
   run<T>(options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#deps.operations.run(options, work)
   }
@@ -57,7 +60,7 @@ export class ServedFolders {
     return this.#deps.store.table(name)
   }
 
-  /** Of the disk on which ingested content is stored. */
+  /** The space on the disks that store ingested content. */
   diskSpace(): Promise<DiskSpace> {
     return blockSpace(this.#deps)
   }
@@ -76,7 +79,7 @@ export class ServedFolders {
     return [...names].sort()
   }
 
-  /** Whether a key can read the folder that is open here under this name. A plain and a private folder can have the same one. */
+  /** Whether a key can read the folder that is open here under this name. A plain and a private one can share a name. */
   coversOpen(
     grant: Grant,
     { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },
@@ -123,19 +126,20 @@ export class ServedFolders {
   /** Throws FOLDER_EXISTS, ROLE_REFUSED, and QUORUM_UNAVAILABLE, after which the folder may exist. */
   async create(grant: Grant, name: string, options: Abortable): Promise<void> {
     requireUse(grant, name.normalize('NFC'), 'write', name)
-    // A user can create a folder offline, but a client expects it at every member.
+    // A user can create a folder offline, but a client expects every member to see it at once, so require a majority.
     await this.#deps.needFolders().requireMajority(name, options)
     await this.#deps.folders.create(name, options)
     await this.#deps.needFolders().requireMajority(name, options)
   }
 
-  /** Moves a folder to the trash. Where that needs an admin, no key can do it. */
+  /** Moves a folder to the trash. Refuses private folders, and all folders in a cluster where removal needs an admin. */
   async remove(grant: Grant, name: string, { signal }: { signal: AbortSignal }): Promise<void> {
     const folder = await this.open(grant, name, 'write', { signal })
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
     if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
       throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
-    // The trash is shorter than most retention periods, and a full machine empties it.
+    // Protect the versions for their retention period: the trash expires sooner than most such periods, and a full
+    // machine empties it.
     const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
     const sparedMs = hasVersions ? Math.min(folder.retention.keepMs, Number.MAX_SAFE_INTEGER) : undefined
     await this.#deps.needFolders().end(name, { signal, sparedMs })
@@ -156,7 +160,7 @@ export class ServedFolders {
     }
   }
 
-  /** The same for the content of one `Bucket.write`. A small one stays in memory, which saves a transaction. */
+  /** Like `ingest`, for the content of one `Bucket.write`. Small content stays in memory, which saves a transaction. */
   async ingestObject(folder: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
     const pieces = content[Symbol.asyncIterator]()
     let start = Buffer.alloc(0)
@@ -193,12 +197,12 @@ export class ServedFolders {
   }
 }
 
-/** `folder`: the ID of a private folder, or the name of a plain one. */
+/** Whether the grant includes `folder`, which is the ID of a private folder or the name of a plain one. */
 export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boolean {
   return folders ? folders.has(folder) : !isPrivateId(folder)
 }
 
-/** `folder`: the ID of a private folder, or the name of a plain one. */
+/** Throws ROLE_REFUSED unless the grant allows this use. `folder` is as in `covers`. */
 function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
   if (!covers(grant, folder))
     throw refused(`this key is not for the folder '${name}'; 'potluck key create --folder' makes one that is`)

@@ -9,7 +9,7 @@ import type { LifecycleRule } from '../../folders/bucket/formats.ts'
 import { firstOf, type KeyVersion, KeyVersions } from '../../folders/bucket/key-versions.ts'
 import { expiryOf, uploadExpiryOf } from '../../folders/bucket/lifecycle.ts'
 import { bucketLimits, dayMs } from '../../folders/bucket/limits.ts'
-import { type Asker, protectionOf, unannotated } from '../../folders/bucket/lock-rules.ts'
+import { type LockContext, protectionOf, unannotated } from '../../folders/bucket/lock-rules.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { commitLimits } from '../../folders/commits/limits.ts'
 import { isRulesPath } from '../../folders/ignore/protection.ts'
@@ -62,7 +62,7 @@ export class Lifecycle implements Worker {
   async #check(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<void> {
     const { uploads } = this.#deps
     const { nodes, state } = folder.state
-    const [rules, last, asker] = [await rulesOf(nodes, state), this.#passes.get(folder), objects.asker()]
+    const [rules, last, asker] = [await rulesOf(nodes, state), this.#passes.get(folder), objects.lockContext()]
     if (!rules.some(({ isEnabled }) => isEnabled)) return
     for (const upload of uploads.list(folder)) {
       const expiry = uploadExpiryOf(rules, upload)
@@ -74,12 +74,12 @@ export class Lifecycle implements Worker {
     this.#passes.set(folder, { rules, state, day, nextMs: await this.#expireAll(objects, folder, signal) })
   }
 
-  /** Returns when the next version expires. */
+  /** Deletes all expired versions in the bucket, and returns when the next one expires. */
   async #expireAll(objects: ObjectFolders, folder: OpenFolder, signal: AbortSignal): Promise<number> {
     const [index, breaks, { nodes }] = [objects.indexOf(folder), new Breaks(this.#deps.clock), folder.state]
     let nextMs = Number.POSITIVE_INFINITY
     const plan = async (state: State, key: string): ReturnType<Change['decide']> => {
-      const [versions, asker] = [await KeyVersions.of(nodes, state, key), objects.asker()]
+      const [versions, asker] = [await KeyVersions.of(nodes, state, key), objects.lockContext()]
       const { due, laterMs } = await dueIn(versions, await rulesOf(nodes, state), asker)
       nextMs = Math.min(nextMs, laterMs)
       if (due[0] && due[0].id === versions.current?.id) return await versions.add(undefined, unannotated, asker.nowMs)
@@ -108,11 +108,11 @@ export class Lifecycle implements Worker {
   }
 }
 
-/** The versions of a key that go in its next commit, newest first, and when another one will expire. */
+/** The versions of a key that its next commit deletes, newest first, and when the next one will expire. */
 async function dueIn(
   versions: KeyVersions,
   rules: readonly LifecycleRule[],
-  asker: Asker,
+  asker: LockContext,
 ): Promise<{ due: KeyVersion[]; laterMs: number }> {
   const found = { due: [] as KeyVersion[], laterMs: Number.POSITIVE_INFINITY }
   const { latest, place, key } = versions

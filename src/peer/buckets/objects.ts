@@ -1,5 +1,5 @@
 // A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
-// Shapes only. buckets.ts implements them.
+// This file has only the types. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
 import type { Block } from '../../core/block.ts'
 import type { BucketSettings, LifecycleRule, Tags } from '../../folders/bucket/formats.ts'
@@ -38,9 +38,9 @@ export interface Page<T> {
 export interface ObjectWrite {
   /** Any text of 1 to 1,024 bytes in UTF-8. */
   key: string
-  /** Undefined deletes the key. The extension has at most 4 KiB. */
+  /** Undefined deletes the key. `extension` is opaque metadata of at most 4 KiB. */
   object: { content: Ingested; mtimeMs: number; extension: Uint8Array; annotations?: Annotations } | undefined
-  /** Called with what the key has at the moment of the write, perhaps several times. What it throws refuses this write. */
+  /** Called with the key's current object at commit time, perhaps several times. Throwing rejects the write. */
   check?: (current: ObjectInfo | undefined) => void
 }
 
@@ -54,7 +54,7 @@ export interface VersionWrite {
 /** `lifecycle` is encoded with `lifecycleRules`. The others are opaque. */
 export type DocumentName = 'cors' | 'lifecycle' | 'tagging'
 
-/** It belongs to one request, and ends with that request's signal. Methods throw QUORUM_UNAVAILABLE without a majority. */
+/** A handle for one request, valid until its signal aborts. Methods throw QUORUM_UNAVAILABLE without a majority. */
 export interface Bucket {
   /** For `ServedFolders.ingest` and `ServedFolders.read`. */
   readonly folder: OpenFolder
@@ -74,15 +74,21 @@ export interface Bucket {
   deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
   /** Changes what is given, and returns the version as `head` would. Throws LOCKED, and what `requireLockable` throws. */
   annotate(write: VersionWrite & Annotations): Promise<ObjectInfo | DeleteMarker | undefined>
-  /** Throws REQUEST_INVALID for a lock in a bucket without Object Lock, and LOCK_INVALID for a date in the past or beyond the cap. */
+  /**
+   * Throws REQUEST_INVALID for a lock in a bucket without Object Lock, and LOCK_INVALID for a date in the past or
+   * beyond the longest allowed lock.
+   */
   requireLockable(annotations: Annotations): Promise<void>
 
-  /** This and the next two need no further round once this object has read or written anything. */
+  /** `settings`, `document` and `expiryOf` need no network round trip once this handle has read or written anything. */
   settings(): Promise<BucketSettings>
   document(name: DocumentName): Promise<Uint8Array | undefined>
   /** When a lifecycle rule will delete a current object. */
   expiryOf(object: ObjectInfo): Promise<{ atMs: number; ruleId: string } | undefined>
-  /** Changes what is given. Throws BUCKET_STATE if Object Lock would be without versioning, and LOCK_INVALID beyond the cap. */
+  /**
+   * Changes the given settings. Throws BUCKET_STATE if Object Lock would be without versioning, and LOCK_INVALID for a
+   * retention beyond the longest allowed lock.
+   */
   configure(change: Partial<BucketSettings>): Promise<void>
   /** Undefined removes it. Throws REQUEST_INVALID above `bucketLimits.documentBytesMax`. */
   setDocument(name: DocumentName, content: Uint8Array | undefined): Promise<void>

@@ -4,12 +4,12 @@ import { Scope } from '../../base/scope.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
 import { FileLayout } from '../../content/files/unixfs/layout.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
-import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { notFound } from '../../content/store/errors.ts'
+import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Ingested, ServedFolders } from './folders.ts'
 import type { UploadPart } from './uploads.ts'
 
-/** Parts that end on chunk boundaries already consist of the file's leaves. Others are read and stored again. */
+/** Reuses the parts' leaf blocks if all parts but the last end on a chunk boundary. Otherwise stores all bytes again. */
 export async function joinParts(
   served: Pick<ServedFolders, 'ingest' | 'read'>,
   folder: OpenFolder,

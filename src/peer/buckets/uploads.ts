@@ -1,19 +1,20 @@
-// Uploads in parts that have not been completed. They are local to this machine: rows of a table describe them, and a named root
-// keeps each part from garbage collection. A root is written before its row and removed after it, so a row always has its blocks.
+// Unfinished multipart uploads. They are local to this machine: rows of a table describe them, and a named root
+// protects each part from garbage collection. A root and its row are written and removed together, so a row always has
+// its blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
+import type { DiskSpace } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { TransactionalTable } from '../../core/ports.ts'
 import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { NodeError } from '../home/errors.ts'
-import type { DiskSpace } from '../../content/store/disk-space.ts'
-import type { Store } from '../../content/store/open.ts'
 
 export const uploadLimits = {
   uploadsMax: 1_000,
@@ -23,7 +24,7 @@ export const uploadLimits = {
 } as const
 
 const refuse = (what: string): Error => new NodeError('HOME_INVALID', `the record of an upload has ${what}`)
-/** What the protocol adapter attached. */
+/** Opaque metadata from the protocol adapter. */
 const note = bytes('note', 16_384)
 const uploadShape = row('upload', {
   id: text('ID', 64),
@@ -78,7 +79,10 @@ export class Uploads implements Worker {
     return this.#create(time + Buffer.from(this.#deps.random.bytes(10)).toString('hex'), folder, key, note)
   }
 
-  /** Finds or creates an upload whose ID follows from what it is for. It has no key, and is not listed. Throws UPLOADS_FULL. */
+  /**
+   * Finds or creates an upload whose ID is derived from `identity`. It has no object key, and `list` omits it. Throws
+   * UPLOADS_FULL.
+   */
   async resumable(folder: OpenFolder, identity: string): Promise<Upload> {
     const id = resumableId(folder, identity)
     return this.#get(id) ?? (await this.#create(id, folder, '', new Uint8Array()))

@@ -1,4 +1,4 @@
-// What a paired device may ask of a folder. An operation that is not listed here is refused, and so is an argument that is not.
+// The folder operations that a paired device may call. Unlisted operations and unlisted arguments are refused.
 // Never list an argument that is a path on this machine, names a second folder, or reads content by its CID alone.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { Replication } from '../../api/pins.ts'
@@ -6,9 +6,9 @@ import type { Use } from '../buckets/objects.ts'
 
 export interface Rule {
   use: Use
-  /** Besides `name`, which is the folder. */
+  /** The allowed arguments besides `name`, which identifies the folder. */
   args: readonly string[]
-  /** Replaces a result that says something about this machine or the cluster. */
+  /** Removes details about this machine or the cluster from a result. */
   show?: (result: never) => unknown
 }
 

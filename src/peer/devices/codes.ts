@@ -2,8 +2,8 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { sha256Text } from '../../core/block.ts'
-import { NodeError } from '../home/errors.ts'
 import type { KeyTerms } from '../access-keys/record.ts'
+import { NodeError } from '../home/errors.ts'
 import { deviceLimits } from './limits.ts'
 
 interface Code {

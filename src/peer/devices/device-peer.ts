@@ -4,7 +4,7 @@
 import { isAbsolute } from 'node:path'
 import type { PeerEvent } from '../../api/events.ts'
 import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
-import { named, type Operation } from '../../api/operation.ts'
+import { listOperations, type Operation } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import type { Match } from '../../api/overview.ts'
 import type { Status } from '../../api/peer.ts'
@@ -13,14 +13,14 @@ import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { folderName } from '../../core/input/names.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
-import { typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { typedIdOf } from '../../folders/registry/namesakes.ts'
+import type { Grant } from '../access-keys/record.ts'
+import { covers, type Use } from '../buckets/folders.ts'
 import { NodeError } from '../home/errors.ts'
 import { version } from '../home/version.ts'
-import type { Grant } from '../access-keys/record.ts'
 import type { LocalPeer } from '../operations/local-peer.ts'
 import { finder, matchesInFolder } from '../operations/overview/search.ts'
-import { covers, type Use } from '../buckets/folders.ts'
 import { folderRules, type Rule, shownStatus } from './allowlist.ts'
 import { deviceError } from './errors.ts'
 
@@ -45,7 +45,7 @@ const filtered: Readonly<Record<string, { args: readonly string[]; run: Handler 
   'folder/status': { args: ['name'], run: statuses },
 }
 
-const table = named(operations)
+const table = listOperations(operations)
 
 /** Whether a device can use an operation at all. */
 export function isForDevices({ path }: Operation): boolean {
@@ -85,7 +85,7 @@ async function* perform(outer: Access, { name, operation }: (typeof table)[numbe
     if (special) return yield* special.run(access, args)
     requireRelative(args)
     const folder = await openFolder(access, args.name, rule.use)
-    // The refusal of an ambiguous name would list folders that the device may not know of.
+    // Pass the folder's ID: the error for an ambiguous name would list folders that the device must not learn of.
     if (operation.path === 'folder/restore') args.name = typedIdOf(folder.options.id)
     const first = fields.map((field) => (field === operation.body ? untilAborted(args[field], signal) : args[field]))
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), access.peer as object)
@@ -103,7 +103,7 @@ function requireArguments(args: Args, allowed: readonly string[]): void {
   if (other !== undefined) throw notForDevices(`the argument '${other}'`)
 }
 
-/** Some operations also take a file by its full path on disk, which would let a device test where the folder is. */
+/** Refuses absolute paths. Some operations accept them, which would let a device test where the folder is on disk. */
 function requireRelative({ name: _name, ...args }: Args): void {
   if (
     Object.values(args)
@@ -113,7 +113,7 @@ function requireRelative({ name: _name, ...args }: Args): void {
     throw new NodeError('REQUEST_INVALID', 'a path in a folder starts at its top, without a leading slash')
 }
 
-/** The refusal is the same whether or not the folder exists. */
+/** Opens a folder if the device's grant allows it. The refusal does not reveal whether the folder exists. */
 async function openFolder({ peer, grant, signal }: Access, name: unknown, use: Use): Promise<OpenFolder> {
   const denied = new NodeError('ACCESS_DENIED', `this device has no access to a folder '${name}'`)
   // Operations also accept `./name/` and a folder's directory. The name that is checked must be the one that they use.
@@ -128,7 +128,7 @@ async function openFolder({ peer, grant, signal }: Access, name: unknown, use: U
   })
 }
 
-/** An upload that is waiting for its next bytes must end at once. */
+/** Yields an upload's bytes, and throws as soon as `signal` aborts, even while waiting for the next ones. */
 async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const pieces = (content as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
   try {
@@ -158,7 +158,7 @@ function ownStatuses({ peer, grant }: Access, all: FolderInfo[]): FolderInfo[] {
   return all.filter((one) => peer.served.coversOpen(grant, one)).map(shownStatus)
 }
 
-/** Every `status` event is passed on, as a sign of life. A change in another folder causes no event. */
+/** Yields every `status` event, as a sign of life, and a `folders` event only if the device's folders have changed. */
 async function* events(access: Access): AsyncGenerator<Pick<PeerEvent, 'id' | 'topic'> & { value: unknown }> {
   let last = ''
   for await (const event of access.peer.events({ signal: access.signal })) {

@@ -10,11 +10,11 @@ import { type StepResult, type Worker, WorkerLoop } from '../../base/worker.ts'
 import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
+import type { AccessKeys } from '../access-keys/access-keys.ts'
+import type { Grant } from '../access-keys/record.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
-import type { AccessKeys } from '../access-keys/access-keys.ts'
-import type { Grant } from '../access-keys/record.ts'
 import { PairingCodes } from './codes.ts'
 import { deviceLimits } from './limits.ts'
 
@@ -26,14 +26,17 @@ export interface Reach extends Pick<Pairing, 'opens' | 'fingerprint' | 'selfSign
 
 export interface DeviceListener extends AsyncDisposable {
   readonly port: number
-  /** Also loads a renewed certificate. `mayReplace`: no device knows the current one, so it can be made again for a new address. */
+  /**
+   * Returns the current addresses, and loads a renewed certificate. `mayReplace`: no device knows the current
+   * certificate, so it may be regenerated for a new address.
+   */
   refresh(options: { mayReplace: boolean }): Promise<Reach>
 }
 
 export interface ListenerRequest {
   home: Home
   log: Log
-  /** The port of last time, for a setting with port 0. */
+  /** The previously used port, which is reused if the setting specifies port 0. */
   port: number | undefined
   /** Whether another port may be taken if that one is in use. */
   mayMove: boolean
@@ -60,7 +63,7 @@ export class Devices implements Worker, AsyncDisposable {
   readonly #turns = new Turns()
   /** By key ID, the requests under way. */
   readonly #requests = new Map<string, Set<AbortController>>()
-  /** Devices whose keys this cluster does not know. Their rows stay, since the records may only be out of reach. */
+  /** Devices whose access keys were not found. Their secrets stay stored, since the records may only be unreachable. */
   readonly #unknown = new Set<string>()
   #loop: WorkerLoop | undefined
   #open: ((request: ListenerRequest) => Promise<DeviceListener>) | undefined
@@ -133,7 +136,10 @@ export class Devices implements Worker, AsyncDisposable {
     return this.#table.get(devicePrefix + id)
   }
 
-  /** What a device may do now. `request` is aborted if it is revoked before `release`. Throws TOKEN_INVALID. */
+  /**
+   * Returns a device's grant for one request. Aborts `request` if the device is revoked before `release` is called.
+   * Throws TOKEN_INVALID.
+   */
   async admit(id: string, request: AbortController): Promise<{ grant: Grant; release: () => void }> {
     const requests = this.#requests.get(id) ?? new Set()
     this.#requests.set(id, requests.add(request))
@@ -214,7 +220,10 @@ export class Devices implements Worker, AsyncDisposable {
     await listener?.[Symbol.asyncDispose]()
   }
 
-  /** Ends the requests of a device whose key no longer works. Throws TOKEN_INVALID, and whatever keeps the key from being read. */
+  /**
+   * Returns a device's grant. If its key no longer works, aborts its requests and throws TOKEN_INVALID. Also throws if
+   * the key cannot be read.
+   */
   async #check(id: string): Promise<Grant> {
     const { keys, clock } = this.#deps
     const state = await keys.stateOfDevice(id).catch((error: unknown) => {
@@ -228,7 +237,7 @@ export class Devices implements Worker, AsyncDisposable {
     for (const request of this.#requests.get(id) ?? []) request.abort(refusal)
     if (state === 'removed' && this.secretOf(id)) {
       this.#lingersUntilMs = clock.monotonicMs() + deviceLimits.afterRevocationMs
-      // On a full disk the row stays, and the key still refuses the device.
+      // If the disk is full, the row stays. The device is still refused, because its key has been removed.
       await this.#table.write([{ delete: devicePrefix + id }]).catch(() => this.#unknown.add(id))
     }
     throw refusal
@@ -248,7 +257,10 @@ export function notPaired(): NodeError {
   return new NodeError('TOKEN_INVALID', 'this device is no longer paired: its access was revoked')
 }
 
-/** Somebody who asks for a limited link must not get the owner's. Throws REQUEST_INVALID. */
+/**
+ * Throws REQUEST_INVALID for pairing options without `pair`: a caller that asks for restricted access must not get the
+ * owner's unrestricted URL.
+ */
 export function wantsPairing({ pair, name, folders, readOnly, validMs }: UiOptions): boolean {
   if (!pair && [name, folders, readOnly, validMs].some((value) => value !== undefined))
     throw new NodeError('REQUEST_INVALID', 'name, folders, readOnly and validMs need pair')

@@ -5,7 +5,7 @@ import { type AnyErrorCode, describeError } from '../home/errors.ts'
 
 class DeviceError extends CodedError<AnyErrorCode> {}
 
-/** Their messages speak only of the request, and of paths inside the folder. */
+/** The codes whose messages mention only the request and paths inside the folder. */
 const passedOn: ReadonlySet<string> = new Set<AnyErrorCode>([
   'ACCESS_DENIED',
   'CLIENT_GONE',
@@ -42,7 +42,7 @@ const replacements: Partial<Record<AnyErrorCode, string>> = {
   TIMED_OUT: 'this took too long; try again later',
 }
 
-/** Keeps the code. A message that is withheld and has no replacement goes to the log. */
+/** The error to show to a device. It keeps a `CodedError`'s code, and logs a withheld message that has no substitute. */
 export function deviceError(error: unknown, log: Log): Error {
   if (error instanceof DeviceError) return error
   const { code, message } = describeError(error)

@@ -2,7 +2,7 @@
 // noticed at the latest.
 
 export const deviceLimits = {
-  /** Long enough to find the phone and read the browser's warning. */
+  /** The default lifetime of a pairing code: long enough to find the phone and read the browser's warning. */
   codeMs: 600_000,
   codeMaxMs: 86_400_000,
   codeBytes: 24,
@@ -10,9 +10,12 @@ export const deviceLimits = {
   codesMax: 32,
   /** The listener stays open this long after a code has expired, so that a late scan gets an explanation. */
   afterExpiryMs: 600_000,
-  /** The same after the last device was revoked. */
+  /** The listener stays open this long after the last device was revoked, so that the device gets an explanation. */
   afterRevocationMs: 60_000,
-  /** How often the key of a device is read again, in case the news of its removal was lost: during a request, and otherwise. */
+  /**
+   * How often a device's key is read again, in case the notification of its removal was lost: `activeCheckMs` during a
+   * request, and `idleCheckMs` otherwise.
+   */
   activeCheckMs: 5_000,
   idleCheckMs: 60_000,
 } as const

@@ -1,21 +1,21 @@
-// Names the files of pins and folders that no member who is here can give completely.
-// It looks only at content whose drivers report that some part has no proven copy.
+// Lists the files of pins and folders that the online members cannot supply completely. It examines only content whose
+// coordinators report that some part has no proven copy.
 import { CID } from 'multiformats/cid'
 import type { LostFiles, PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { limits } from '../../core/limits.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { listDirectory } from '../../content/files/read/list.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
-import type { Components } from '../node/assemble.ts'
-import type { Online } from '../node/online.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Shortage } from '../../content/pins/ports.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import type { Components } from '../node/assemble.ts'
+import type { Online } from '../node/online.ts'
 
 type Named = LostFiles & { name: string }
 
-/** Undefined if every file of the pin can be had. A directory that cannot be listed counts as one file. */
+/** Undefined if every file of the pin is available. A directory that cannot be listed counts as one file. */
 export async function lostFilesOfPin(
   { pins, exchange }: Pick<Components, 'pins' | 'exchange'>,
   { cid: text, label = text }: Pick<PinInfo, 'cid' | 'label'>,
@@ -71,7 +71,7 @@ export async function lostContent(
     const lost = (await handle?.folder.replication.status({ signal }))?.lost
     return lost?.files ? { name, ...lost } : undefined
   }
-  // What cannot be looked into is still reported as lacking copies.
+  // Ignore failures: content that cannot be examined is still reported as lacking copies.
   const found = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
   signal.throwIfAborted()
   return found.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []))

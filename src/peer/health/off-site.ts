@@ -1,19 +1,22 @@
-// What has no copy in a second zone, in sentences, and what is doubtful about the zones themselves. Pure.
+// Describes the content that has no copy in a second zone, and warns about unnamed or misspelled zones. Pure.
 // src/content/pins/safety/sites.ts says what counts as a second zone.
 import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
 import { shellWord } from '../../base/shell-word.ts'
+import type { OnOneSite } from '../../content/pins/messages.ts'
+import { siteOf, sitesOf } from '../../content/pins/safety/sites.ts'
 import type { RingMember } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { typedIdOf } from '../../folders/registry/namesakes.ts'
-import type { OnOneSite } from '../../content/pins/messages.ts'
-import { siteOf, sitesOf } from '../../content/pins/safety/sites.ts'
 
 export interface SiteFacts {
-  /** All that have joined, storage machines too. */
+  /** All joined members, including storage machines. */
   members: readonly (RingMember & { name: string })[]
-  /** `name` is the one that a folder has on this machine, if it is open here. `isNamesake`: that name means a private folder here. */
+  /**
+   * The content with copies in only one zone. `name`: the folder's name on this machine, if it is open here.
+   * `isNamesake`: the folder is plain, and a private folder here has the same name.
+   */
   onOne: readonly (OnOneSite & { isPrivate: boolean; isNamesake?: boolean })[]
-  /** Members that are here and did not say what they know. */
+  /** Online members that did not report which content lacks an off-site copy. */
   silent: readonly PeerId[]
   /** Folders that the user wants no off-site copy of. */
   except: readonly string[]
@@ -25,7 +28,7 @@ export const hasSites = (members: readonly RingMember[]): boolean => sitesOf(giv
 
 const givers = <T extends RingMember>(members: readonly T[]): T[] => members.filter(({ capacity }) => capacity > 0)
 
-/** Undefined for a cluster in one house. */
+/** Undefined if fewer than two zones offer space and there are no warnings. */
 export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
   const bySite = Map.groupBy(givers(facts.members), siteOf)
   const zones = [...bySite].flatMap(([site, [first]]) => (site === undefined ? [] : [first!.zone])).sort()
@@ -43,7 +46,7 @@ export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
   return { zones, missing, warnings }
 }
 
-/** True if it ends by itself, or when a machine is back. */
+/** True if the missing copy will be made automatically, now or when a machine returns. */
 export const isTemporary = ({ cause }: OffSiteLack): boolean => cause === 'copying' || cause === 'away'
 
 function lackOf(
@@ -63,12 +66,12 @@ function lackOf(
   const mend = isNamesake
     ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and grant its machine the private folder`
     : usual
-  // The setting is replaced as a whole.
+  // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
   const doWithout =
     except.length > 0
       ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
       : `or do without one: 'potluck config offsite.except ${word}'`
-  // The one zone may be the friend's.
+  // For `excluded`, the only zone with copies may be the off-site one.
   const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
   const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {

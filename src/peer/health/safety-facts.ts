@@ -1,26 +1,26 @@
 // Gathers what the safety model knows about the copies of all pins and folders.
-// It asks every member that is here.
+// It queries every online member.
 import type { Abortable } from '../../base/abort.ts'
+import { joinOnOneSite } from '../../content/pins/one-site.ts'
+import type { Shortage } from '../../content/pins/ports.ts'
+import type { Store } from '../../content/store/open.ts'
 import type { Member } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
 import { missingAdmission } from '../node/access/give-role.ts'
 import type { Circle } from '../node/circles.ts'
 import { hasMetNobody } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
-import { joinOnOneSite } from '../../content/pins/one-site.ts'
-import type { Shortage } from '../../content/pins/ports.ts'
-import { isPrivateId } from '../../network/rights/statement.ts'
-import type { Store } from '../../content/store/open.ts'
 import { copiesOfFolder, type FolderCopies } from './findings/folder-copies.ts'
 import { lostContent } from './lost.ts'
 import { hasSites, offSiteOf, type SiteFacts } from './off-site.ts'
 import type { SafetyFacts } from './safety.ts'
 
-const ableIn = ({ membership }: Circle): number =>
+const countStorers = ({ membership }: Circle): number =>
   membership.members().filter(({ state, capacity }) => state === 'joined' && capacity > 0).length
 
-/** What is known of the copies of everything, and of folders that are open here. */
+/** Collects totals for the whole cluster, and details for the folders that are open here. */
 export async function safetyFacts(
   { components, folders, machines: { names } }: Pick<Online, 'components' | 'folders' | 'machines'>,
   { hasLostCatalog, except }: Pick<Store, 'hasLostCatalog'> & Pick<SiteFacts, 'except'>,
@@ -28,12 +28,12 @@ export async function safetyFacts(
 ): Promise<SafetyFacts> {
   const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
-  // No member would answer, so each question would wait for its deadline.
+  // No member answers a machine that is not admitted, so every query would time out.
   const exclusion = missingAdmission(components)
   if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
   const { readable, vault: everybody } = components.circles
   const isStorage = components.ledger.roleOf(members.self) === 'storage'
-  // After leaving a cluster, a folder without a directory has nothing here.
+  // Skip folders that the cluster does not know and that have no directory here, as after leaving a cluster.
   const here = (folders?.all() ?? []).filter(({ isKnown, options }) => isKnown !== false || options.path !== undefined)
   const hasAccess = ({ access }: OpenFolder): boolean => access !== 'none' && !isStorage
   const open = here.filter(hasAccess)
@@ -49,7 +49,7 @@ export async function safetyFacts(
     const verdict = await replication.status(options)
     const copies = copiesOfFolder(name, verdict, { isExpected })
     const { keeps } = state.roots
-    const hasOnlyStorage = !isPrivateId(id) && ableIn(readable) < 2 && ableIn(everybody) > 1
+    const hasOnlyStorage = !isPrivateId(id) && countStorers(readable) < 2 && countStorers(everybody) > 1
     return {
       ...copies,
       hasOnlyStorage,
@@ -66,16 +66,16 @@ export async function safetyFacts(
   const vault = components.vault()?.pins
   const shortages = await Promise.all([
     ...(isStorage ? [] : [plainShortage({ components, folders }, asked)]),
-    ...(vault ? [vault.waiting(asked)] : []),
+    ...(vault ? [vault.shortage(asked)] : []),
   ])
   const waiting = jointShortage(shortages)
-  // The groups of private folders do not say which folder they belong to.
+  // Only plain content is examined, because the groups of private folders do not say which folder they belong to.
   const down = isStorage ? undefined : shortages[0]?.down
   const lost = down ? await lostContent({ components, folders }, down, options) : []
   const [replicas, sealed] = [pins.summary(), vault?.summary()]
   replicas.pins += sealed?.pins ?? 0
   replicas.reservedBytes += sealed?.reservedBytes ?? 0
-  // The list of problems goes by what members said last about their release.
+  // Refresh the cached software versions of the members, which the list of problems relies on.
   if (open.some(({ state }) => state.state.form >= 3)) await pins.pool.upgrades.withoutForm3(options)
   const copies = await Promise.all(open.map(copiesOf))
   const machine = {
@@ -88,7 +88,7 @@ export async function safetyFacts(
     ...storerFacts(members.members(), names),
   }
   const offSite = offSiteOf({ members: placed, except, ...siteFacts(shortages, open) })
-  return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: ableIn(everybody) }
+  return { ...machine, replicas, waiting, offSite, lost, revoked, folders: copies, machines: countStorers(everybody) }
 }
 
 function storerFacts(
@@ -102,21 +102,24 @@ function storerFacts(
   }
 }
 
-/** Without the folders that have been made private. Those are looked up only if something lacks a copy. */
+/**
+ * The missing copies of unencrypted content, except in folders that have since been made private. Those folders are
+ * looked up only if something lacks a copy.
+ */
 async function plainShortage(
   { components: { pins }, folders }: Pick<Online, 'components' | 'folders'>,
   asked: Abortable & { except: readonly string[]; hasSites: boolean },
 ): Promise<Shortage> {
-  const all = await pins.waiting(asked)
+  const all = await pins.shortage(asked)
   const isShort = all.pins > 0 || all.isCopying || all.sites?.onOne.some(({ isFolder }) => isFolder)
   const replaced = (isShort && (await folders?.conversions.replaced(asked))) || []
   if (replaced.length === 0) return all
-  const { sites, ...rest } = await pins.waiting({ ...asked, except: [...asked.except, ...replaced] })
+  const { sites, ...rest } = await pins.shortage({ ...asked, except: [...asked.except, ...replaced] })
   const onOne = sites?.onOne.filter(({ set = '' }) => !replaced.includes(set)) ?? []
   return { ...rest, ...(sites && { sites: { ...sites, onOne } }) }
 }
 
-/** Folders that were merged have several sets, and count once. */
+/** Merges the reports of content that is in only one zone. A merged folder has several sets, but counts once. */
 function siteFacts(all: readonly Shortage[], open: readonly OpenFolder[]): Pick<SiteFacts, 'onOne' | 'silent'> {
   const found = all
     .flatMap(({ sites }) => sites?.onOne ?? [])

@@ -1,4 +1,5 @@
-// The Windows counterpart of modes 0700 and 0600: an access control list for the current user and SYSTEM, with nothing inherited.
+// The Windows counterpart of modes 0700 and 0600: an access control list for the current user and SYSTEM, with nothing
+// inherited.
 import { windowsProgram } from '../../base/platform.ts'
 import { programOutput } from '../../content/store/program-output.ts'
 
@@ -6,7 +7,7 @@ import { programOutput } from '../../content/store/program-output.ts'
 const systemSid = 'S-1-5-18'
 let userSid: string | undefined
 
-/** False if the list could not be set, as on FAT. What is created in a directory inherits its list. */
+/** Returns false if the list could not be set, as on FAT. New entries in a directory inherit its list. */
 export async function restrictToUser(path: string, kind: 'file' | 'directory'): Promise<boolean> {
   userSid ??= (await programOutput(windowsProgram('whoami'), ['/user', '/fo', 'csv', '/nh']))
     ?.match(/S-1-\d+(-\d+)+/g)

@@ -1,9 +1,13 @@
-// The word `public` in the setting `bootstrap`. It is stored as the word, so a later release can update the list.
+// Expands the keyword `public` in the `bootstrap` setting to the public IPFS peers. The keyword itself is stored, so a
+// later release can update the list.
 import { NodeError } from './errors.ts'
 
 export const publicBootstrap = 'public'
 
-/** The defaults of Kubo 0.40.1 (FallbackBootstrapPeers in boxo's autoconf), without a second address of the last peer, for QUIC. */
+/**
+ * The defaults of Kubo 0.40.1 (FallbackBootstrapPeers in boxo's autoconf), without a second address of the last peer,
+ * for QUIC.
+ */
 export const publicBootstrapAddresses: readonly string[] = [
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa',

@@ -1,6 +1,6 @@
-// What binds a home to a cluster lies in several places: its secret, its settings, its identity, and what it knows of members.
-// They change together: what they shall be is written down first, in one file, and then carried out. A crash before that
-// file is there leaves all as it was; after one behind it, whoever opens the home next carries the change out to its end.
+// Atomically changes the state that ties a home directory to a cluster: secret, settings, identity and member tables.
+// The new contents are first written to one journal file, and then applied. A crash before that file exists changes
+// nothing. After a later crash, the next process that opens the home directory completes the change.
 
 import { chunksOf } from '../../base/parallel.ts'
 import { limits } from '../../core/limits.ts'
@@ -10,9 +10,9 @@ import type { Home, HomeFile } from './home.ts'
 type Row = [key: string, base64: string]
 
 export interface Change {
-  /** What these files shall hold; null for one that shall be gone. */
+  /** The new content of each file, or null to delete it. */
   files: Partial<Record<HomeFile, string | null>>
-  /** All that these tables shall hold. */
+  /** The complete new content of each table. */
   tables: Record<string, Row[]>
 }
 
@@ -22,16 +22,16 @@ export interface ChangeDeps {
 }
 
 export async function changeHome(deps: ChangeDeps, change: Change): Promise<void> {
-  await writeDown(deps.home, change)
+  await journalChange(deps.home, change)
   await finishChange(deps)
 }
 
-/** From now on the change will be carried out, whatever happens. When it throws, nothing has changed. */
-export async function writeDown(home: Home, change: Change): Promise<void> {
+/** Commits the change by writing the journal file. If this throws, nothing has changed. */
+export async function journalChange(home: Home, change: Change): Promise<void> {
   await home.writeChange(JSON.stringify(change))
 }
 
-/** Carries out a change that was written down; again and again if need be. */
+/** Applies the change in the journal file, if there is one. It is safe to repeat after a crash. */
 export async function finishChange({ home, store }: ChangeDeps): Promise<void> {
   const text = await home.readChange()
   if (text === undefined) return
@@ -41,8 +41,8 @@ export async function finishChange({ home, store }: ChangeDeps): Promise<void> {
   await home.removeChange()
 }
 
-/** The change that leads back from this one; to be taken before it. */
-export async function wayBack({ home, store }: ChangeDeps, { files, tables }: Change): Promise<Change> {
+/** Builds the change that undoes the given one. It must be called before that one is applied. */
+export async function inverseChange({ home, store }: ChangeDeps, { files, tables }: Change): Promise<Change> {
   const back: Change = { files: {}, tables: {} }
   for (const name of Object.keys(files) as HomeFile[]) back.files[name] = (await home.readFile(name)) ?? null
   for (const name of Object.keys(tables))
@@ -53,7 +53,7 @@ export async function wayBack({ home, store }: ChangeDeps, { files, tables }: Ch
   return back
 }
 
-/** Some at a time: a table may be large. */
+/** Replaces all rows of a table, in batches because it may be large. */
 async function fill(table: Table, rows: readonly Row[]): Promise<void> {
   for (;;) {
     const keys = Array.from(table.range({ limit: limits.tableBatchMax }), ([key]) => key)

@@ -7,7 +7,7 @@ const alertFormats = ['json', 'ntfy', 'slack', 'mattermost', 'discord', 'gotify'
 export type AlertFormat = (typeof alertFormats)[number]
 
 export interface AlertsConfig {
-  /** Empty: off. Both may contain secrets. */
+  /** This URL and `alerts.heartbeat` may contain secrets. An empty value turns the feature off. */
   readonly 'alerts.url': string
   readonly 'alerts.heartbeat': string
   readonly 'alerts.format': 'auto' | AlertFormat

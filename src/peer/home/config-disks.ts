@@ -1,4 +1,4 @@
-// The default that follows a home's disks: unless `capacity` is set, a machine with added disks offers what they can hold.
+// Derives the default `capacity` from the disks: unless it is set, a machine with added disks offers their size.
 import type { Config } from './config.ts'
 
 export function withDiskDefaults(

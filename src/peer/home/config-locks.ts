@@ -14,7 +14,7 @@ const dayMs = 86_400_000
 export const lockKeys = {
   'lock.max': {
     atOnce: true,
-    /** Five years, however their days are counted. */
+    /** Five years of 366 days, so that any five-year lock fits. */
     fallback: 1_830 * dayMs,
     explain:
       'the longest lock that this machine accepts and enforces, such as 365d; lowering it also shortens existing locks here',

@@ -1,5 +1,5 @@
-// Parsers for the values of settings, which come from the command line as text and from config.json as JSON. Each throws an error
-// whose message completes the sentence "the key must be".
+// Parsers for the values of settings, which come from the command line as text and from config.json as JSON. Each
+// throws an error whose message completes the sentence "the key must be".
 
 import { isAbsolute } from 'node:path'
 import { CoreError } from '../../core/block.ts'
@@ -15,13 +15,13 @@ export const textList = (value: unknown): string[] => {
 }
 
 export const hostPort = (example: string) => (value: unknown) => {
-  // `start` prints these addresses as URLs.
+  // Also accept a URL, because `start` prints these addresses in that form.
   const match = typeof value === 'string' && /^(?:http:\/\/)?([^\s/]+:(\d{1,5}))\/?$/.exec(value)
   if (!match || Number(match[2]) > 65_535) throw invalid(`HOST:PORT, such as ${example}`)
   return match[1]!
 }
 
-/** The address of a listener that is off by default. */
+/** A parser for the address of an optional listener; `off` becomes ''. `port` is only the example in its error. */
 export function listener(port: number): (value: unknown) => string {
   const read = hostPort(`127.0.0.1:${port}, or off`)
   return (value) => (value === '' || value === 'off' ? '' : read(value))
@@ -33,7 +33,7 @@ export function httpsOrigin(value: unknown): string {
   throw invalid('an https URL without a path, such as https://nas.lan:8443')
 }
 
-/** In lowercase and Punycode, as clients send it. */
+/** Parses a host name, and converts it to lowercase and Punycode, as clients send it. */
 export function domainName(value: unknown): string {
   if (value === '') return value
   const url = typeof value === 'string' && !/[/:?#@\\]/.test(value) ? URL.parse(`http://${value}`) : null
@@ -42,7 +42,7 @@ export function domainName(value: unknown): string {
   throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
 
-/** A relative path would mean another file to the peer than to the command that sets it. */
+/** Rejects relative paths, because the peer's working directory differs from that of the command that sets them. */
 export function absolutePath(value: unknown): string {
   if (typeof value === 'string' && (value === '' || isAbsolute(value))) return value
   throw invalid('an absolute path')
@@ -63,7 +63,7 @@ export const webUrls = (expected: string) => (value: unknown) =>
     return url.href.replace(/\/$/, '')
   })
 
-/** Base URLs of hubs: what the specification adds to them is left away. */
+/** Parses base URLs of hubs, and strips a trailing `/routing/v1`. */
 export const hubUrls = (value: unknown): string[] =>
   webUrls('a list of URLs such as https://hub.example or http://192.168.1.20:8102')(value).map((url) =>
     url.replace(/\/routing\/v1$/, ''),
@@ -82,14 +82,14 @@ export const countTo = (most: number) => (value: unknown) => {
   throw invalid(`a number from 1 to ${most}`)
 }
 
-/** A whole amount of 0 or more: a number as it is, text by its unit. */
+/** A parser for an integer from 0 to `most`. Numbers are used as they are; text with a unit goes through `parse`. */
 export const amount = (parse: (text: string) => number, most: number, expected: string) => (value: unknown) => {
   const read = typeof value === 'string' ? readOr(parse, value, expected) : value
   if (typeof read === 'number' && Number.isSafeInteger(read) && read >= 0 && read <= most) return read
   throw invalid(expected)
 }
 
-/** The part of a declaration that allows some words. */
+/** The `choices` and `parse` fields for a setting whose value is one of a few words. */
 export function oneOf<const W extends string>(choices: readonly W[]) {
   const parse = (value: unknown): W => {
     const found = choices.find((choice) => typeof value === 'string' && choice === normalizeValue(value))

@@ -1,14 +1,14 @@
-// The settings that say whether this machine stays on, and how long absent machines are waited for. They are part of `configKeys`
-// in config.ts.
+// The settings that say whether this machine stays on, and how long absent machines are waited for. They are part of
+// `configKeys` in config.ts.
 import type { Presence } from '../../core/member.ts'
 import { times } from '../../core/times.ts'
 import { exactTime, parseTime } from '../../core/units.ts'
 import { amount, invalid } from './config-parsers.ts'
 
 export interface PresenceConfig {
-  /** Empty until the user has said. */
+  /** Empty until the user has chosen. */
   readonly presence: Presence | ''
-  /** Milliseconds. */
+  /** Milliseconds for which a machine may be offline before its copies are rebuilt. */
   readonly 'repair.grace': number
   /** The same for a machine whose presence is `sometimes`. */
   readonly 'repair.sleep': number

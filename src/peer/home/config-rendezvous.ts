@@ -1,5 +1,5 @@
-// The setting that lets machines behind NAT find each other without an open port. It is part of `configKeys` in config.ts.
-// It is off by default, because third parties learn something; its explanation says what.
+// The setting that lets machines behind NAT find each other without an open port. It is part of `configKeys` in
+// config.ts. It is off by default because it discloses information to third parties, which its `explain` text lists.
 import { disclosureOf, parseNodes, rendezvousForms } from '../../core/rendezvous.ts'
 import { invalid } from './config-parsers.ts'
 

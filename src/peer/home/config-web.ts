@@ -5,7 +5,7 @@ import { NodeError } from './errors.ts'
 export interface WebConfig {
   /** Origins under which a reverse proxy serves the page. */
   readonly 'page.origins': readonly string[]
-  /** What links begin with; empty: where they are served. */
+  /** The base URL of links. If empty, the gateway's address is used. */
   readonly 'links.url': string
   /** HOST:PORT; empty: off. */
   readonly 'links.home': string
@@ -44,7 +44,7 @@ export const webKeys = {
   },
 } as const
 
-/** Link pages are public, and the page's origin holds the owner's login. Throws CONFIG_INVALID. */
+/** Throws CONFIG_INVALID if links share the page's origin: they are public, and that origin holds the owner's login. */
 export function requireSeparateOrigins(config: WebConfig): void {
   const links = config['links.url'] && new URL(config['links.url']).origin
   if (!config['page.origins'].includes(links)) return

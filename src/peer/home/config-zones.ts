@@ -1,4 +1,4 @@
-// The settings that say where this machine stands, and what needs no copy in another zone.
+// The settings for this machine's zone, and for the folders that need no copy in another zone.
 // They are part of `configKeys` in config.ts.
 import { isLabel } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'

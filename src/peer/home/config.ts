@@ -1,14 +1,15 @@
-// What the user may set, each key declared, explained, defaulted and parsed here and nowhere else. Flags of a command go
-// before the file, the file before the defaults; the result is frozen. `config.json` holds only what was set.
+// The user's settings. `configKeys` has each key's default, explanation and parser. Command-line flags override the
+// file, which overrides the defaults; the result is frozen. `config.json` holds only the keys that were set.
 
 import { hostname } from 'node:os'
+import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'
 import { exactSize, parseRate, parseSize } from '../../core/units.ts'
-import { storeLimits } from '../../content/store/limits.ts'
 import { isBootstrapAllowed, requireBootstrapAllowed } from './bootstrap.ts'
 import { type AlertsConfig, alertKeys } from './config-alerts.ts'
+import { type HubConfig, hubKeys } from './config-hub.ts'
 import { type LockConfig, lockKeys } from './config-locks.ts'
 import {
   absolutePath,
@@ -33,15 +34,23 @@ import { type ZoneConfig, zoneKeys } from './config-zones.ts'
 import { dnslinksIn } from './dnslinks.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
+import { homeLimits } from './limits.ts'
 
-export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneConfig, RendezvousConfig, LockConfig {
-  /** What people call this machine. */
+export interface Config
+  extends WebConfig,
+    PresenceConfig,
+    AlertsConfig,
+    ZoneConfig,
+    RendezvousConfig,
+    LockConfig,
+    HubConfig {
+  /** This machine's display name. */
   readonly name: string
   readonly listen: readonly string[]
   readonly api: string
   readonly 'api.published': boolean
   readonly gateway: string
-  /** HOST:PORT each; empty: off. */
+  /** `s3`, `webdav` and `devices` are HOST:PORT, or empty if the listener is off. */
   readonly s3: string
   readonly 's3.domain': string
   readonly webdav: string
@@ -60,7 +69,7 @@ export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneCon
   readonly hubs: readonly string[]
   readonly mdns: boolean
   readonly upnp: boolean
-  /** Multiaddrs to tell others instead of those that were found. */
+  /** Multiaddrs to announce instead of the detected ones. */
   readonly announce: readonly string[]
   /** Bytes per second that this machine relays for others; 0 is no limit. */
   readonly 'relay.rate': number
@@ -71,6 +80,7 @@ export interface Config extends WebConfig, PresenceConfig, AlertsConfig, ZoneCon
   /** Bytes per second; 0 is no limit. */
   readonly 'repair.rate': number
   readonly 'repair.concurrency': number
+  readonly priority: 'low' | 'normal'
   /** Bytes per second of all block traffic; 0 is no limit. */
   readonly 'limit.upload': number
   readonly 'limit.download': number
@@ -81,24 +91,24 @@ export type ConfigKey = keyof Config
 interface KeyDoc<T> {
   fallback: T
   explain: string
-  /** A running peer takes it over when it is set; others wait for the next start. */
+  /** A running peer applies a change immediately. Other settings take effect at the next start. */
   atOnce?: true
-  /** Where only a few words are allowed. */
+  /** The allowed values, if they are a fixed set. */
   choices?: readonly string[]
-  /** As people write it; left out where that is the value itself. */
+  /** Formats the value as a user would type it. Omitted if it needs no formatting. */
   show?: (value: T) => string
-  /** Throws CONFIG_INVALID. Values come from the command line as text, from the file as JSON. */
+  /** Throws an error that describes valid values. Values come from the command line as text, from the file as JSON. */
   parse(value: unknown): T
 }
 
 type KeyDocs = { [K in ConfigKey]: KeyDoc<Config[K]> }
 
-/** Letters, digits and little else: it is shown to people, and typed by them. */
+/** Allows letters, digits and some punctuation, because people read and type these names. */
 export function isMachineName(name: string): boolean {
   return isLabel(name) && Buffer.byteLength(name) <= limits.machineNameBytesMax
 }
 
-/** What the host is called, as far as that can be a name. */
+/** The first label of the host name, or 'unnamed' if that is not a valid machine name. */
 function hostName(): string {
   const [name = ''] = hostname().split('.')
   return isMachineName(name) ? name : 'unnamed'
@@ -119,7 +129,7 @@ export const configKeys: KeyDocs = {
   listen: {
     fallback: ['/ip4/0.0.0.0/tcp/4101', '/ip6/::/tcp/4101'],
     explain:
-      'multiaddrs to listen on for other peers; port 0 picks a free port; with /p2p-circuit alone, others connect only through relays',
+      'multiaddrs to listen on for other peers, for WebSocket with /ws or /tls/ws; port 0 picks a free port; with /p2p-circuit alone, others connect only through relays',
     parse: (value) => textList(value).filter((address) => address !== '/p2p-circuit'),
   },
   api: { fallback: '127.0.0.1:5101', explain: 'HOST:PORT of the HTTP API, loopback only', parse: loopbackPort },
@@ -167,7 +177,7 @@ export const configKeys: KeyDocs = {
   },
   'tls.cert': {
     fallback: '',
-    explain: 'PEM file with the certificate chain for S3, WebDAV and paired devices',
+    explain: 'PEM file with the certificate chain for S3, WebDAV, WebSocket and paired devices',
     parse: absolutePath,
   },
   'tls.key': { fallback: '', explain: 'PEM file with the private key for `tls.cert`', parse: absolutePath },
@@ -197,7 +207,7 @@ export const configKeys: KeyDocs = {
   bootstrap: {
     fallback: [],
     explain:
-      'multiaddrs (with /p2p/PEERID) of peers through which to discover others; `potluck join` adds to it; in the open network, `public` selects the well-known IPFS peers',
+      'multiaddrs (with /p2p/PEERID) of peers through which to discover others; `potluck join` adds to it, and remembered hubs are listed too; in the open network, `public` selects the well-known IPFS peers',
     parse: textList,
   },
   network: {
@@ -241,6 +251,7 @@ export const configKeys: KeyDocs = {
     show: exactSize,
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 16MB, or 0 for no limit'),
   },
+  ...hubKeys,
   profile: {
     atOnce: true,
     fallback: 'unixfs-v1-2025',
@@ -280,11 +291,17 @@ export const configKeys: KeyDocs = {
     show: exactSize,
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
   },
+  priority: {
+    fallback: 'low',
+    explain:
+      'CPU priority of `potluck start`: `low` yields to other programs; a peer inside an application ignores this',
+    ...oneOf(['low', 'normal']),
+  },
   'repair.concurrency': {
     atOnce: true,
     fallback: 3,
     explain: 'number of pins, batches of small pins or groups of blocks that this machine replicates at a time',
-    parse: countTo(limits.repairConcurrencyMax),
+    parse: countTo(homeLimits.repairConcurrencyMax),
   },
   'limit.upload': {
     atOnce: true,
@@ -304,7 +321,7 @@ export const configKeys: KeyDocs = {
 
 const fileVersion = 1
 
-/** What the file holds. Throws CONFIG_INVALID naming the file and the key. */
+/** Reads config.json. Throws CONFIG_INVALID naming the file and the key. */
 export async function readSettings(home: Home): Promise<Partial<Config>> {
   const text = await home.readConfig()
   if (text === undefined) return {}
@@ -333,18 +350,18 @@ export async function writeSettings(home: Home, settings: Partial<Config>): Prom
   await home.writeConfig(settingsText(settings))
 }
 
-/** What config.json holds for these settings. */
+/** Serializes settings for config.json. */
 export function settingsText(settings: Partial<Config>): string {
   return `${JSON.stringify({ version: fileVersion, ...settings }, null, 2)}\n`
 }
 
 /**
- * What a machine is told at a start stays: flags whose keys nobody has set yet are written to config.json. Gives the others that
- * differ from what is there; they count for this start alone. To be called by whoever holds the home.
+ * Saves the flags of a start to config.json if their keys are not set there yet. Returns the keys of the other flags
+ * that differ from the file, which apply to this start only. The caller must hold the home directory's lock.
  */
 export async function keepFlags(home: Home, flags: Partial<Config>): Promise<ConfigKey[]> {
   const settings = await readSettings(home)
-  // Keeping `public` in a home that is open for this start only would prevent its next start.
+  // If the network is open for this start only, saving `bootstrap: public` would make the next start fail.
   const { bootstrap: _, ...withoutBootstrap } = flags
   const kept = isBootstrapAllowed(mergeConfig(settings, flags)) ? flags : withoutBootstrap
   const isNew = (key: string) => Object.hasOwn(kept, key) && !Object.hasOwn(settings, key)
@@ -353,7 +370,7 @@ export async function keepFlags(home: Home, flags: Partial<Config>): Promise<Con
   return keys.filter((key) => !isNew(key) && JSON.stringify(flags[key]) !== JSON.stringify(settings[key]))
 }
 
-/** A setting as people write it. */
+/** Formats a setting as a user would type it. */
 export function showSetting<K extends ConfigKey>(key: K, value: Config[K]): string {
   const { show } = configKeys[key]
   if (show) return show(value)
@@ -364,7 +381,7 @@ export function showSetting<K extends ConfigKey>(key: K, value: Config[K]): stri
 export async function configure(home: Home, key?: string, value?: string): Promise<Partial<Config>> {
   const settings = await readSettings(home)
   if (key === undefined) return mergeConfig({}, settings)
-  // Which says that there is no such key.
+  // `parseSetting` throws the error for an unknown key.
   if (!Object.hasOwn(configKeys, key)) parseSetting(key, value)
   const parsed = value === undefined ? settings[key as ConfigKey] : parseSetting(key, value)
   if (value !== undefined) {
@@ -390,7 +407,7 @@ export function parseSetting(key: string, value: unknown, where = 'config'): Con
   }
 }
 
-/** Flags over file over defaults. */
+/** Builds the complete settings: flags override the file, which overrides the defaults. */
 export function mergeConfig(flags: Partial<Config>, settings: Partial<Config>): Config {
   const keys = Object.keys(configKeys) as ConfigKey[]
   const merged = keys.map((key) => [key, flags[key] ?? settings[key] ?? configKeys[key].fallback])

@@ -1,21 +1,22 @@
-// Whether a home is a copy: what a backup brought back, or what somebody duplicated. Such a one does not know what the other has
-// written since, and must not go on counting under the same name: its writes would be taken for old ones, and lost. So where the
-// catalog lies on its disk is noted, and a home that finds itself elsewhere takes new names for its records and folders. So does one whose
-// identity, which is written once, was written again: a backup was copied over its files. A catalog alone that was written over
-// in place, or a whole disk that was set back, is not noticed; folders/writers.ts and records/dots.ts make that harmless.
-// One that is taken for a copy and is none only counts anew.
+// Detects that a home directory was duplicated or restored from a backup. A copy lacks the original's later writes, so
+// it must not keep the same writer IDs in version vectors: its writes would be mistaken for old ones and lost.
+//
+// The catalog's inode and birth time are recorded, and so is the change time of the identity file. That file is written
+// only once, so a new time means that a backup was copied over it. If any of these differs, records and folders get new
+// writer IDs, which is harmless after a false alarm. Overwriting only the catalog in place, or rolling back a whole
+// disk, is not detected; folders/state/writers.ts and records/dots.ts make those cases harmless.
 
 import { stat } from 'node:fs/promises'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
-import { prefixed } from '../../core/prefixed.ts'
 import { hasBirthTime } from '../../content/files/system/birth-time.ts'
 import { fileSystemAt } from '../../content/files/system/mounts.ts'
-import { renewAuthors } from '../../folders/registry/open-rows.ts'
-import { privateTables } from '../../folders/private/tables.ts'
 import { disownGroups } from '../../content/pins/pool.ts'
 import { renewStore } from '../../content/records/dots.ts'
 import type { Store } from '../../content/store/open.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { privateTables } from '../../folders/private/tables.ts'
+import { renewAuthors } from '../../folders/registry/open-rows.ts'
 import type { Home } from './home.ts'
 import { clusterTables, vaultPrefix } from './tables.ts'
 
@@ -28,11 +29,11 @@ interface CopyDeps {
   log: Log
 }
 
-/** Throws what keeps the catalog from being looked at or written. */
+/** Takes new writer IDs if the home directory is a copy. Throws if the catalog cannot be inspected or written. */
 export async function noticeCopy({ home, store, random, log }: CopyDeps): Promise<void> {
   const places = store.table('home')
   const catalog = await stat(home.at('catalog/data.mdb'), { bigint: true })
-  // Where change times are as coarse as on FAT a copy can have the same one, and an inode that changes too often is the safer sign.
+  // With coarse timestamps, as on FAT, a copy can have the same change time. Even an unstable inode is safer there.
   const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
   const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
   const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
@@ -48,6 +49,6 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
     await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
     for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
   }
-  // Last, or a crash in between would hide it.
+  // Written last, so that the copy is detected again after a crash in the steps above.
   await places.write([{ put: placeRow, value: place }])
 }

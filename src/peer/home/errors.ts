@@ -1,17 +1,17 @@
-// What each error code means to the outside: the exit code of the command and the HTTP status. One row per code, and the
-// type checker insists that none is missing.
+// Maps each error code to a command's exit code and an HTTP status. The table has one row per code, and the type
+// checker ensures that none is missing.
 import type { WaitReason } from '../../api/wait.ts'
 import { type BaseErrorCode, CodedError } from '../../base/errors.ts'
-import type { CoreErrorCode } from '../../core/block.ts'
-import type { ExchangeErrorCode } from '../../network/exchange/errors.ts'
 import type { FilesErrorCode } from '../../content/files/errors.ts'
-import type { FoldersErrorCode } from '../../folders/errors.ts'
-import type { MembersErrorCode } from '../../network/members/errors.ts'
-import type { NetErrorCode } from '../../network/p2p/errors.ts'
 import type { PinsErrorCode } from '../../content/pins/errors.ts'
 import type { RecordsErrorCode } from '../../content/records/errors.ts'
-import type { RoutingErrorCode } from '../../network/routing/errors.ts'
 import type { StoreErrorCode } from '../../content/store/errors.ts'
+import type { CoreErrorCode } from '../../core/block.ts'
+import type { FoldersErrorCode } from '../../folders/errors.ts'
+import type { ExchangeErrorCode } from '../../network/exchange/errors.ts'
+import type { MembersErrorCode } from '../../network/members/errors.ts'
+import type { NetErrorCode } from '../../network/p2p/errors.ts'
+import type { RoutingErrorCode } from '../../network/routing/errors.ts'
 
 export type NodeErrorCode =
   | 'ABORTED'
@@ -23,6 +23,7 @@ export type NodeErrorCode =
   | 'CLIENT_GONE'
   | 'CONFIG_INVALID'
   | 'CONFIRMATION_NEEDED'
+  | 'DOWNLOAD_NEEDED'
   | 'DOCTOR_FOUND'
   | 'FILE_MISSING'
   | 'HOME_BUSY'
@@ -106,7 +107,7 @@ export const exitCodes = {
   interrupted: 130,
 } as const
 
-/** An error as it crosses the API. */
+/** An error as the HTTP API transmits it. */
 export interface ShownError {
   code: string
   message: string
@@ -115,7 +116,7 @@ export interface ShownError {
   reasons?: readonly WaitReason[]
 }
 
-/** An error that the running peer told of. */
+/** An error that the running peer returned through the API. */
 export class RelayedError extends Error {
   readonly shown: ShownError
 
@@ -126,7 +127,7 @@ export class RelayedError extends Error {
   }
 }
 
-/** Code, sentence, exit code and HTTP status of anything thrown. What is not a CodedError is a bug, and says so. */
+/** The code, message, exit code and HTTP status of anything thrown. Errors without a code are reported as bugs. */
 export function describeError(error: unknown): ShownError & { http: number } {
   if (error instanceof RelayedError) return { ...error.shown, http: 502 }
   if (error instanceof CodedError) {
@@ -326,6 +327,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   SETUP_INCOMPLETE: [failed, 500],
   SIMULATION_FAILED: [failed, 500],
   CONFIRMATION_NEEDED: [usage, 409],
+  DOWNLOAD_NEEDED: [usage, 409],
   STILL_NAMED: [failed, 409],
   UNSETTLED: [unavailable, 503],
   UPLOAD_UNKNOWN: [notFound, 404],
@@ -338,5 +340,5 @@ const meanings: Record<AnyErrorCode, Row> = {
   VERIFY_FAILED: [corrupt, 500],
 }
 
-/** All codes that an error may have, INTERNAL for what nobody foresaw. */
+/** All error codes, including INTERNAL for unexpected errors. */
 export const errorCodes = [...Object.keys(meanings), 'INTERNAL']

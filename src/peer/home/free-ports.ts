@@ -1,5 +1,5 @@
-// Gives a home other ports where the default ones are taken, as by another peer on this machine. They are saved, because members,
-// kits and links remember them.
+// Chooses other ports when the default ones are in use, for example by another peer on this machine. They are saved in
+// the settings, because members, recovery kits and links refer to them.
 import { createServer } from 'node:net'
 import { codeOf } from '../../base/errors.ts'
 import { type Config, configKeys, readSettings, writeSettings } from './config.ts'
@@ -8,18 +8,19 @@ import { type Home, homePath } from './home.ts'
 const keys = ['listen', 'api', 'gateway'] as const
 export type Ports = Partial<Pick<Config, (typeof keys)[number]>>
 
-/** The ports right after the defaults have other uses. */
+/** The distance between candidate ports. The ports right after the defaults have other uses. */
 const step = 10
 const portPattern = /(?<=\/tcp\/|:)[1-9]\d*$/
 const portsIn = (value: string | readonly string[]): number[] =>
   [value].flat().map((address) => Number(portPattern.exec(address)?.[0] ?? 0))
 
 /**
- * For a home whose peer does not run. What its user has set stays. `beside`: the settings of other homes, whose ports are avoided even
- * if they are not running; the hosts are those of the first. Returns the settings that it has saved.
+ * The peer must not be running. Ports that the user has set are kept. `beside` has the settings of other home
+ * directories: their ports are avoided even if they are not running, and the first one supplies the host addresses.
+ * Returns the settings that were saved.
  */
 export async function chooseFreePorts(home: Home, beside: readonly Config[] = []): Promise<Ports> {
-  // The usual home keeps the ports at which it is known.
+  // An existing peer in the default home directory keeps its ports, because others already know them.
   if (home.path === homePath(undefined, {}) && (await home.readFile('identity.key'))) return {}
   const settings = await readSettings(home)
   const taken = new Set(beside.flatMap((config) => keys.flatMap((key) => portsIn(config[key]))))
@@ -36,7 +37,7 @@ export async function chooseFreePorts(home: Home, beside: readonly Config[] = []
   return chosen
 }
 
-/** Only Linux lets one of these addresses conflict with the other. */
+/** Tries loopback and the wildcard address, because only on Linux does binding one conflict with the other. */
 async function isInUse(port: number): Promise<boolean> {
   const isTakenAt = (host: string): Promise<boolean> =>
     new Promise((resolve) => {

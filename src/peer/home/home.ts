@@ -1,5 +1,5 @@
-// The home is the folder that makes a peer: its identity, its cluster's secret, what the user set, its blocks. This file
-// knows the names and permissions of what lies in it; it does not open the store or the network.
+// The home directory holds a peer's identity, cluster secret, settings and blocks. This module handles the names and
+// permissions of its files; it does not open the store or the network.
 
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -24,7 +24,7 @@ export interface ApiFile {
   pid: number
 }
 
-/** What binds a home to a cluster. */
+/** The files that tie a home directory to a cluster. */
 export type HomeFile = 'cluster.key' | 'identity.key' | 'config.json'
 
 const changeFile = 'change.json'
@@ -41,8 +41,8 @@ export class Home {
   }
 
   /**
-   * Until the returned function is called, files are read and written only after `requireSame`, which throws if another home
-   * lies here by now, or none: the secrets of a running peer belong to the one that it opened.
+   * Runs `requireSame` before files are read or written, until the returned function is called. The callback must
+   * throw if the directory was removed or replaced, so that a running peer never uses another home directory's secrets.
    */
   guard(requireSame: () => void): () => void {
     this.#requireSame = requireSame
@@ -55,7 +55,7 @@ export class Home {
     return join(this.path, name)
   }
 
-  /** Of the disk that it is on. */
+  /** The space on the disk that holds this directory. */
   space(): Promise<DiskSpace> {
     return diskSpace(this.path)
   }
@@ -69,7 +69,7 @@ export class Home {
     )
   }
 
-  /** Makes the folder if it is missing, for its owner alone. Throws HOME_INVALID. */
+  /** Creates the directory if it is missing, accessible only to its owner. Throws HOME_INVALID. */
   async make(): Promise<void> {
     this.#requireSame?.()
     try {
@@ -82,7 +82,7 @@ export class Home {
     }
   }
 
-  /** True if other users may be able to read the keys, as on a disk without permissions. On Windows a write reveals it. */
+  /** True if other users may be able to read the keys, as on FAT. On Windows this is known only after a write. */
   async exposesKeys(): Promise<boolean> {
     if (!platform.hasModes) return this.#lacksAccessList
     const modeOf = async (name: string): Promise<number> =>
@@ -109,7 +109,9 @@ export class Home {
     return await this.#read(name)
   }
 
-  /** Gives a file other text, or null to remove it. A secret is kept under another name: it is the only way back. */
+  /**
+   * Replaces a file, or removes it if `text` is null. An old key is irreplaceable, so it is kept as `NAME.previous`.
+   */
   async replace(name: HomeFile, text: string | null): Promise<void> {
     const old = await this.#read(name)
     if (old === (text ?? undefined)) return
@@ -118,7 +120,7 @@ export class Home {
     else await this.#write(name, text)
   }
 
-  /** A change of several files that is to be carried out, if there is one. */
+  /** Reads the journal of a pending change, if there is one; see change.ts. */
   async readChange(): Promise<string | undefined> {
     return await this.#read(changeFile)
   }
@@ -145,7 +147,7 @@ export class Home {
     await this.#write('api.json', `${JSON.stringify(api)}\n`)
   }
 
-  /** Another peer may have written its own since, if it found no lock. */
+  /** Removes api.json only if it has our token. Another peer may have replaced it after the lock file was deleted. */
   async removeApi({ token }: Pick<ApiFile, 'token'>): Promise<void> {
     const text = await readFile(this.at('api.json'), 'utf8').catch(() => '')
     if (text.includes(token)) await retry(() => rm(this.at('api.json'), { force: true }))
@@ -187,7 +189,7 @@ export class Home {
     await syncDirectory(this.path)
   }
 
-  // Written beside its name, synced and renamed: a crash leaves the old file or the new one, never half of one.
+  // Writes a temporary file, syncs it and renames it: a crash leaves the old file or the new one, never half of one.
   async #write(name: string, text: string): Promise<void> {
     this.#requireSame?.()
     const path = this.at(name)
@@ -210,7 +212,7 @@ export class Home {
   }
 }
 
-/** A secret as its file holds it. */
+/** Encodes a secret for its key file. */
 export function secretText(secret: Uint8Array): string {
   return `${Buffer.from(secret).toString('base64url')}\n`
 }

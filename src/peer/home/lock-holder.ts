@@ -1,5 +1,6 @@
-// Identifies the process that holds a home's lock, and finds out whether it is still alive. Process IDs are reused, so the start
-// time is compared where the system reports it, and the pulse decides elsewhere. A holder that cannot be checked counts as alive.
+// Identifies the process that holds a home directory's lock, and checks whether it is alive. Process IDs are reused, so
+// the start time is compared if the system reports it. Otherwise the holder's liveness socket (pulse.ts) decides. A
+// holder that cannot be checked counts as alive.
 import fs from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { codeOf } from '../../base/errors.ts'
@@ -20,9 +21,9 @@ export interface ProcessIdentity {
 }
 
 export interface Holder extends ProcessIdentity {
-  /** See `siteOf`. */
+  /** Identifies the holder's machine even if its host name changes; see `siteOf`. */
   site?: string | undefined
-  /** The name of its pulse, if it could create one. */
+  /** The file name of its liveness socket, if it could create one. */
   pulse?: string
   /** `start`, or a command that needs the store for a moment. */
   doing: string
@@ -38,8 +39,8 @@ export async function thisProcess(): Promise<ProcessIdentity> {
 }
 
 /**
- * Two live processes with the same site are on one machine, whatever their host names: macOS changes its name with the network, and
- * each new container has another. A disk is local to only one machine at a time.
+ * Identifies the machine without its host name, which changes with the network on macOS and with each new container.
+ * Two live processes with the same result are on one machine, since a disk is local to only one machine at a time.
  */
 export async function siteOf(home: Home): Promise<string | undefined> {
   if (platform.name === 'darwin') {
@@ -57,13 +58,13 @@ export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   const own = await thisProcess()
   const byPulse = async (): Promise<boolean> => holder.pulse === undefined || (await hasPulse(home.at(holder.pulse)))
   const isSameBoot = own.boot !== undefined && holder.boot === own.boot
-  // The containers of one machine have their own process IDs but see each other's pulse.
+  // Containers on one machine have separate process IDs, but can connect to each other's liveness socket.
   if (isSameBoot && holder.namespace !== own.namespace) return await byPulse()
   const isRenamed = !isSameBoot && holder.host !== own.host
   if (isRenamed && (holder.site === undefined || holder.site !== (await siteOf(home)))) return true
   const hasStartTimes = holder.started !== '' && own.started !== ''
   if (!hasStartTimes && (holder.pulse !== undefined || isRenamed)) return await byPulse()
-  // Some containers have a boot ID of their own.
+  // Some containers have their own boot ID, so the holder may be running here with a PID that we cannot see.
   if (isRenamed && holder.pulse !== undefined) return await byPulse()
   if (!exists(holder.pid)) return false
   const started = hasStartTimes ? await startOf(holder.pid) : undefined
@@ -86,7 +87,7 @@ async function readProc(path: string): Promise<string | undefined> {
   return platform.hasLinuxCalls ? await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined) : undefined
 }
 
-/** Undefined if the system does not report it; empty for a zombie, which has ended but was not reaped. */
+/** A process's start time. Undefined if the system does not report it; empty for a zombie. */
 export async function startOf(pid: number): Promise<string | undefined> {
   if (platform.name === 'darwin') {
     const line = await programOutput('/bin/ps', ['-o', 'state=', '-o', 'lstart=', '-p', String(pid)])

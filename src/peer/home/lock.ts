@@ -1,6 +1,6 @@
 // One process at a time opens a home. The lock is a file that names the process; it is taken by linking a finished file
-// into place, which is atomic, so two that start at once cannot both succeed. A lock whose process is gone (crash, power
-// loss) is stale and is recovered.
+// into place, which is atomic, so two that start at once cannot both succeed. A lock whose process is gone (crash,
+// power loss) is stale and is recovered.
 
 import fs, { readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
@@ -12,7 +12,7 @@ import { sharingRetry } from '../../base/sharing-retry.ts'
 import { NodeError } from './errors.ts'
 import type { Home } from './home.ts'
 import { type Holder, isAlive, siteOf, thisProcess } from './lock-holder.ts'
-import { showPulse } from './pulse.ts'
+import { startPulse } from './pulse.ts'
 
 const retryMs = 100
 const recoveryMs = 10
@@ -36,24 +36,24 @@ export async function lockHome(
   const { home, random } = deps
   const draft = `lock.${process.pid}.${Buffer.from(random.bytes(6)).toString('hex')}`
   const pulse = `${draft}.pulse`
-  const hidePulse = await showPulse(home.at(pulse))
+  const stopPulse = await startPulse(home.at(pulse))
   try {
     const own: Holder = {
       ...(await thisProcess()),
       site: await siteOf(home),
-      ...(hidePulse && { pulse }),
+      ...(stopPulse && { pulse }),
       doing: options.doing,
     }
     await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })
     await take(deps, home.at(draft), options)
     return async () => {
-      // Where the home was replaced, or somebody has removed the lock, another process may have one there.
+      // Remove only our own lock. If the directory was replaced or the lock deleted, another process may hold it now.
       const text = await readFile(home.at('lock'), 'utf8').catch(() => '')
       if (text === JSON.stringify(own)) await remove(home.at('lock'))
-      await hidePulse?.()
+      await stopPulse?.()
     }
   } catch (error) {
-    await hidePulse?.()
+    await stopPulse?.()
     if (error instanceof NodeError || options.signal?.aborted) throw error
     const full = ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '')
     const why = full ? 'the disk is full; free some space and try again' : sentenceOf(error)
@@ -63,12 +63,12 @@ export async function lockHome(
   }
 }
 
-/** True while a peer has this home, also one that is still starting, or stopping, and answers nobody. */
+/** True while a peer holds the lock, even if it is starting or stopping and does not answer requests. */
 export async function isTaken(home: Home): Promise<boolean> {
   return (await runningPeerProcess(home)) !== undefined
 }
 
-/** The process of that peer. Its ID means something to this process only if it `isLocal`. */
+/** The process of the peer that holds the lock. `pid` is valid for the caller only if `isLocal`. */
 export async function runningPeerProcess(home: Home): Promise<{ pid: number; isLocal: boolean } | undefined> {
   const holder = parseHolder(await readFile(home.at('lock'), 'utf8').catch(() => ''))
   if (holder?.doing !== 'start' || !(await isAlive(home, holder))) return undefined
@@ -84,15 +84,18 @@ async function take(
   const path = home.at('lock')
   const until = clock.monotonicMs() + waitMs
   for (;;) {
-    if (await linked(draft, path)) return
+    if (await tryLink(draft, path)) return
     const text = await readComplete(path, clock)
     const holder = parseHolder(text)
     if (!holder || !(await isAlive(home, holder))) {
       if (!(await removeStale({ home, clock }, text, draft))) await sleep(clock, recoveryMs, signal)
     } else if (holder.doing === 'start') {
-      throw new NodeError('ALREADY_RUNNING', `a peer is already running in ${home.path} (${named(holder, path)})`)
+      throw new NodeError(
+        'ALREADY_RUNNING',
+        `a peer is already running in ${home.path} (${describeHolder(holder, path)})`,
+      )
     } else if (clock.monotonicMs() >= until) {
-      const why = `'potluck ${holder.doing}' (${named(holder, path)}) is using ${home.path}; try again when it is done`
+      const why = `'potluck ${holder.doing}' (${describeHolder(holder, path)}) is using ${home.path}; try again when it is done`
       throw new NodeError('HOME_BUSY', why, { retryable: true })
     } else {
       await abortable(sleep(clock, retryMs, signal), signal)
@@ -100,24 +103,24 @@ async function take(
   }
 }
 
-async function linked(draft: string, path: string): Promise<boolean> {
+async function tryLink(draft: string, path: string): Promise<boolean> {
   try {
     await fs.link(draft, path)
     return true
   } catch (error) {
-    return codeOf(error) !== 'EEXIST' && (await created(path, await readFile(draft, 'utf8')))
+    return codeOf(error) !== 'EEXIST' && (await tryCreate(path, await readFile(draft, 'utf8')))
   }
 }
 
-/** For disks without hard links, such as exFAT. */
-async function created(path: string, text: string): Promise<boolean> {
+/** Creates the file exclusively, on disks without hard links such as exFAT. False if another process owns it. */
+async function tryCreate(path: string, text: string): Promise<boolean> {
   try {
     await retry(() => writeFile(path, text, { flag: 'wx', mode: 0o600 }))
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false
     throw error
   }
-  // If this process stalled before writing, another one has replaced the file.
+  // If this process stalled between creating and writing the file, another may have replaced it as stale.
   return (await readIfPresent(path)) === text
 }
 
@@ -140,8 +143,8 @@ async function readComplete(path: string, clock: Clock): Promise<string | undefi
   }
 }
 
-// Two may find the same stale lock, and the slower one must not remove the lock that the faster one has taken meanwhile:
-// so whoever recovers holds a guard, and looks again while holding it. False if somebody else is at it.
+// Two processes may find the same stale lock, and the slower one must not remove the faster one's new lock. So this
+// takes a guard file and rereads the lock while holding it. Returns false if the caller should wait before retrying.
 async function removeStale(
   { home, clock }: { home: Home; clock: Clock },
   stale: string | undefined,
@@ -150,8 +153,8 @@ async function removeStale(
   if (stale === undefined) return false
   const path = home.at('lock')
   const guard = `${path}.recovery`
-  if (!(await linked(draft, guard))) {
-    // Left by a recovery that was killed in its one millisecond.
+  if (!(await tryLink(draft, guard))) {
+    // The guard can itself be stale, if a process was killed during its recovery.
     const text = await readComplete(guard, clock)
     const holder = parseHolder(text)
     if (text !== undefined && !(holder && (await isAlive(home, holder)))) await remove(guard)
@@ -180,8 +183,8 @@ function parseHolder(text = ''): Holder | undefined {
   }
 }
 
-// Nobody here can tell whether a process of another host is gone, so people must.
-function named({ pid, host }: Holder, path: string): string {
+// We cannot check whether a process on another host has ended, so the message leaves that to the user.
+function describeHolder({ pid, host }: Holder, path: string): string {
   return host === hostname()
     ? `process ${pid}`
     : `process ${pid} of the machine ${host}; if that is gone, remove ${path}`

@@ -1,6 +1,6 @@
-// A pulse shows that a process lives to others on this machine that cannot see it, because they are in another container: it
-// is a socket in a folder that both see, and while the process lives, however it may end, the kernel answers there. It says
-// nothing to other machines, and nothing at all on a file system that has no sockets. On Windows it is a named pipe.
+// A pulse is a liveness socket: it shows that a process is alive to processes in other containers on this machine,
+// which cannot see its PID. The socket is in a shared directory, and accepts connections exactly as long as the process
+// lives. It does not work across machines, or on a file system without sockets. On Windows it is a named pipe.
 
 import { existsSync } from 'node:fs'
 import { mkdtemp, open, rm, rmdir, symlink } from 'node:fs/promises'
@@ -10,8 +10,8 @@ import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 
-/** Shows a pulse at the path until the returned function is called; undefined where that cannot be done. */
-export async function showPulse(path: string): Promise<(() => Promise<void>) | undefined> {
+/** Listens at `path` until the returned function is called. Undefined if no socket can be created there. */
+export async function startPulse(path: string): Promise<(() => Promise<void>) | undefined> {
   if (platform.pulse === 'none') return undefined
   const server = createServer((asking) => asking.destroy())
   try {
@@ -32,7 +32,7 @@ export async function showPulse(path: string): Promise<(() => Promise<void>) | u
   }
 }
 
-/** False only if nobody can be alive who showed a pulse at the path on this machine. */
+/** Returns false only if it is certain that no process on this machine listens at `path`. */
 export async function hasPulse(path: string): Promise<boolean> {
   try {
     return await withShortPath(path, async (short) => {
@@ -48,16 +48,16 @@ export async function hasPulse(path: string): Promise<boolean> {
   }
 }
 
-// The system takes about a hundred bytes as the address of a socket, and a home may lie deeper. Linux has a short name for an
-// open folder; without /proc, a temporary symbolic link serves as one.
+// A socket's path is limited to about 100 bytes, and the home directory's may be longer. On Linux, /proc/self/fd gives
+// an open directory a short path. Elsewhere a temporary symbolic link does.
 async function withShortPath<T>(path: string, use: (short: string) => Promise<T>): Promise<T> {
   if (platform.pulse === 'named pipe') return await use(`\\\\.\\pipe\\potluck-${basename(path)}`)
   if (!existsSync('/proc/self/fd')) return await (fitsAddress(path) ? use(path) : throughLink(path, use))
-  const folder = await open(dirname(path), 'r')
+  const directory = await open(dirname(path), 'r')
   try {
-    return await use(join('/proc/self/fd', String(folder.fd), basename(path)))
+    return await use(join('/proc/self/fd', String(directory.fd), basename(path)))
   } finally {
-    await folder.close()
+    await directory.close()
   }
 }
 

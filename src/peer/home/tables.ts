@@ -1,7 +1,7 @@
-// Tables of the catalog that hold what a peer knows and keeps as a member of its cluster. They go when it leaves.
+// The catalog tables that hold a peer's state as a member of its cluster. They are cleared when it leaves.
 
-/** By component; the names are those in existing homes. */
+/** Table names by component. They must match those in existing home directories. */
 export const clusterTables = { members: 'members', records: 'records', pins: 'replicas' } as const
 
-/** Of the vault's rows in the table of members, and of its named roots. */
+/** The prefix of the vault's keys in the members table, and of its named roots. */
 export const vaultPrefix = 'vault/'

@@ -1,5 +1,5 @@
-// The version of this program. It is read from package.json, which lies at the same place beside the source and beside the
-// published package.
+// The version of this program. It is read from package.json, which has the same relative path in the source tree and in
+// the published package.
 import { readFileSync } from 'node:fs'
 
 const manifest = new URL('../../../package.json', import.meta.url)

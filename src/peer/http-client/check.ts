@@ -1,5 +1,5 @@
-// Checks what arrives over HTTP against the schemas of the API, and knows their keywords alone. A library for all of JSON
-// Schema takes a tenth of a second to load and to compile, which every start of a peer would pay.
+// Validates HTTP arguments against the schemas of the API, and supports only the keywords that those use. A full JSON
+// Schema library takes a tenth of a second to load and compile, which would delay every start of a peer.
 import { isAbsolute } from 'node:path'
 import type { Schema } from '../../api/schema.ts'
 
@@ -13,7 +13,7 @@ const types: Record<string, (value: unknown) => boolean> = {
   object: isObject,
 }
 
-/** What JSON can say of a path, and nothing of content, which comes as bytes. */
+/** Validators for string formats. No string matches `binary`, since content is sent as the request body. */
 const formats: Record<string, (text: string) => boolean> = { 'absolute-path': isAbsolute, binary: () => false }
 
 /** What is wrong with a value, such as `copies must be integer`; undefined if nothing is. */

@@ -1,10 +1,11 @@
-// A running peer, through its HTTP API: the same methods as a peer in this process, made from the table of operations. Results
-// arrive as lines, content as a plain body; the signal ends the request, which stops the work on the other side.
+// The client of a running peer's HTTP API. It has the same methods as an in-process peer, generated from the table of
+// operations. Results arrive as JSON lines, and content as a plain body. Aborting the signal closes the request, which
+// stops the work in the peer.
 import { type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
-import { type LongOptions, named, type Operation } from '../../api/operation.ts'
+import { type LongOptions, listOperations, type Operation } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -29,11 +30,11 @@ interface Call extends LongOptions {
 
 export interface RemotePeer extends Peer {
   /**
-   * True if the peer of the token answers at the address: after a crash, another program may have got its port.
-   * Throws TIMED_OUT if the peer's process lives and says nothing: it is busy, not missing.
+   * True if the server at the address accepts the token; after a crash, another program may have taken the port. Throws
+   * TIMED_OUT if the peer's process exists but does not respond, since the peer is then only busy.
    */
   answers(options?: Abortable): Promise<boolean>
-  /** The release that it runs. */
+  /** The version of potluck that the peer runs. */
   version(options: Abortable): Promise<string>
 }
 
@@ -44,7 +45,7 @@ export function remotePeer(api: ApiFile): RemotePeer {
     version: async (options: Abortable) => (await client.description(options)).info.version,
     [Symbol.asyncDispose]: async () => {},
   }
-  for (const { name, operation } of named(operations)) {
+  for (const { name, operation } of listOperations(operations)) {
     let group = methods
     for (const key of name.slice(0, -1)) {
       group[key] ??= {}
@@ -55,7 +56,7 @@ export function remotePeer(api: ApiFile): RemotePeer {
   return methods as unknown as RemotePeer
 }
 
-/** What a method was given, by name. Options may stand in the place of arguments that were left out. */
+/** Converts a method's arguments to named ones. The options object may come early if optional arguments are omitted. */
 function callOf({ positional, body }: Operation, given: unknown[]): Call {
   const names = Object.keys(positional.fields)
   const at = given.findIndex((value, index) => index >= names.length || isOptions(value))
@@ -130,7 +131,7 @@ class Client {
       if (!ended) throw brokenOff()
     } catch (error) {
       call.signal?.throwIfAborted()
-      // What a peer that is killed in the middle of a line leaves behind.
+      // The connection is reset if the peer is killed in the middle of a response.
       throw codeOf(error) === 'ECONNRESET' ? brokenOff(error) : error
     } finally {
       response.destroy()
@@ -150,7 +151,7 @@ class Client {
   }
 
   async #post(operation: Operation, call: Call): Promise<IncomingMessage> {
-    // What comes as bytes leaves the query to the other arguments.
+    // When the body carries content, the other arguments go into the query string.
     const set = call.body ? Object.entries(call.args ?? {}).filter(([, value]) => value !== undefined) : []
     const query = new URLSearchParams(set.map(([name, value]) => [name, String(value)]))
     const response = await this.#send('POST', `/api/v1/${operation.path}${set.length > 0 ? `?${query}` : ''}`, call)
@@ -202,7 +203,7 @@ class Client {
       })
       if (call.body) {
         const body = Readable.from(call.body)
-        // What could not be read here says why, and not that the peer heard no more.
+        // Reject with the local read error, not with the connection error that follows from it.
         body.on('error', (error) => {
           reject(error)
           outgoing.destroy()

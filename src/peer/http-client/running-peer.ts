@@ -9,11 +9,11 @@ import { type RemotePeer, remotePeer } from './remote-peer.ts'
 
 const startingPollMs = 100
 
-/** One that is starting is waited for. */
+/** Undefined if no peer is running. Waits for a peer that is still starting. */
 export async function runningPeerOf(home: Home, { signal }: Abortable): Promise<RemotePeer | undefined> {
   const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
   for (;;) {
-    // Without a home there is nothing to ask, and asking must not make one.
+    // Check that the home directory exists first, so that this lookup never creates it.
     const api = existsSync(home.path) ? await home.readApi() : undefined
     const peer = api && remotePeer(api)
     if (await peer?.answers({ signal })) return peer

@@ -1,5 +1,6 @@
-// Chooses the addresses that a kit carries. Pure. The key must fit into a QR code, so the machines that are likeliest to survive
-// the loss of this home come first. Among equals, each gets its best address before any gets a second.
+// Chooses the holders' addresses that a recovery kit's key contains. The key must fit into a QR code, so storage
+// machines and machines in other zones come first: they are likeliest to survive the loss of this zone. Within each
+// of the two tiers, every machine gets its best address before any gets a second. Pure.
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { addressBytesMax } from '../../folders/private/kit-key.ts'
@@ -8,16 +9,16 @@ import { packAddress } from '../../network/p2p/packed-address.ts'
 
 export type Candidate = Pick<Member, 'peer' | 'zone' | 'presence' | 'addresses'> & { isStorage: boolean }
 
-/** With this many bytes the QR code is 77 characters wide. */
+/** The space for all addresses. With this many bytes the QR code is 77 characters wide. */
 const roomBytes = 320
 const addressesPerHolderMax = 4
 const addressesMax = 12
 
-/** `indirect`: not a host and port, such as a rendezvous. */
+/** From where an address can be reached. `indirect` is for one without a host and port, such as a rendezvous. */
 type Reach = 'indirect' | 'anywhere' | 'ip6' | 'network' | 'machine'
 const reaches: readonly Reach[] = ['indirect', 'anywhere', 'ip6', 'network', 'machine']
 
-/** Undefined for a relayed address, which needs a key of the cluster. */
+/** Undefined for a relayed address: relays need the cluster's key, which a kit lacks. */
 function reachOf(text: string): Reach | undefined {
   if (text.includes('/p2p-circuit')) return undefined
   if (!/^\/(ip[46]|dns\w*)\//.test(text) || !isAddress(text)) return 'indirect'
@@ -26,7 +27,9 @@ function reachOf(text: string): Reach | undefined {
   return text.startsWith('/ip6/') ? 'ip6' : 'anywhere'
 }
 
-/** Home routers block what comes in over IPv6. */
+/**
+ * Whether an address is reachable from another network. IPv6 does not count: home routers block incoming connections.
+ */
 export function worksFromAfar(address: string): boolean {
   return ['indirect', 'anywhere'].includes(reachOf(address) ?? '')
 }
@@ -41,13 +44,13 @@ export function chooseAddresses(
     .toSorted((a, b) => rankOf(a) - rankOf(b))
     .map((one) => ({ ...one, best: bestOf(one.addresses) }))
   const tiers = Map.groupBy(lists, ({ isStorage, zone }) => isStorage || zone !== self.zone)
-  const wishes = [tiers.get(true) ?? [], tiers.get(false) ?? []].flatMap((tier) =>
+  const ranked = [tiers.get(true) ?? [], tiers.get(false) ?? []].flatMap((tier) =>
     Array.from({ length: addressesPerHolderMax }, (_, round) =>
       tier.flatMap(({ peer, best }) => (best[round] ? [{ peerId: peer, address: best[round] }] : [])),
     ).flat(),
   )
   let leftBytes = roomBytes
-  const chosen = wishes.filter(({ address }) => {
+  const chosen = ranked.filter(({ address }) => {
     const { byteLength } = packAddress(address)
     const fits = byteLength <= addressBytesMax && byteLength < leftBytes
     if (fits) leftBytes -= 1 + byteLength
@@ -56,7 +59,9 @@ export function chooseAddresses(
   return lists.flatMap(({ peer }) => chosen.slice(0, addressesMax).filter(({ peerId }) => peerId === peer))
 }
 
-/** One of each reach comes before the second of any. Loopback counts only for a machine that listens nowhere else. */
+/**
+ * Orders a machine's addresses: first one of each `Reach`, then the rest. Loopback is used only if there is no other.
+ */
 function bestOf(addresses: readonly string[]): string[] {
   const byReach = reaches.map((reach) => [...new Set(addresses)].filter((address) => reachOf(address) === reach))
   const useful = byReach.slice(0, -1).some(({ length }) => length > 0) ? byReach.slice(0, -1) : byReach

@@ -1,4 +1,5 @@
-// What a survey says about the folders of a kit: which there are, where each goes, who has it, and what stands in the way. Pure.
+// Derives a kit's folders from a survey of its holders: their names, their target directories, which holders have them,
+// and what would prevent a complete restore. Pure.
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { lockedText } from '../../folders/private/recovery.ts'
@@ -15,9 +16,9 @@ export interface KitFolder {
   records: RecoveredRecords
   /** See `KeyRing.rejected`. */
   rejected: ReadonlySet<string>
-  /** The one with the newest heads first. */
+  /** The holders' answers, the one with the newest heads first. */
   answers: Answer[]
-  /** Those that have all of it by themselves. */
+  /** The holders that each have the complete folder. */
   holders: PeerId[]
   /** What would be missing from a restore, as far as the survey shows. */
   problem: string | undefined
@@ -35,7 +36,7 @@ export interface Contents {
   others: number
 }
 
-/** `isLockedOnly`: the folders of which a holder has locked states, even if they have been removed. */
+/** With `isLockedOnly`, lists only the folders of which a holder has locked states, even removed folders. */
 export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false } = {}): Contents {
   const { state, statements, ring, answers } = survey
   const [found, trash]: [Unplaced[], Unplaced[]] = [[], []]
@@ -57,11 +58,12 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
     if (hasLocks && !isRemoved) withLocks.add(name)
     if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
     else if (isRemoved && folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)) trash.push(folder)
-    // Later the record of its removal may have been deleted.
+    // Report only recent folders as missing. An older one may have been removed, and the record of that expired.
     else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
   }
   const owed = locked.filter(Boolean).length
-  // An interrupted recovery leaves keys for a folder that never came to exist, and is repeated under the same name.
+  // Skip names that were found under another ID: an interrupted recovery leaves keys for a folder that was never
+  // created, and the next attempt reuses the name.
   const absent = [...new Set([...unknown, ...(found.length === 0 ? withLocks : [])])].filter(
     (name) => !found.some((folder) => folder.name === name),
   )
@@ -88,7 +90,10 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
   }
 }
 
-/** True if the kit would have got the folder's key, had a reader been on or confirmed it. `at`: the folder's place in the ledger. */
+/**
+ * True if the kit should have the folder's key, and lacks it only because no reader was online or has confirmed the
+ * kit. `at` is the index of the ledger statement that created the folder.
+ */
 function isOwed({ state, statements, kit }: Survey, id: string, at: number): boolean {
   const lostAt = statements.findLastIndex(({ content }) => 'peer' in content && kit.sponsors.includes(content.peer))
   return getsKeys(state, kit, id) || (isOrphaned(state, kit) && at > lostAt)
@@ -134,10 +139,13 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
   }
 }
 
-/** File systems allow 255 bytes; the rest is for a number. */
+/** File systems allow 255 bytes in a name. The remainder is reserved for a numeric suffix. */
 const directoryBytesMax = 240
 
-/** A folder's name may have slashes, and two folders may have one name, also by case. Names that need no change keep their place. */
+/**
+ * Turns folder names into unique directory names. Folder names may contain slashes, be equal, or differ only in case. A
+ * numbered duplicate never takes another folder's name.
+ */
 export function directoriesOf(names: readonly string[]): string[] {
   const safe = names.map((name) => {
     const characters = [...name.replace(/[/\\\p{Cc}]/gu, '_').replace(/^\.{0,2}$/, '_')].slice(0, directoryBytesMax)

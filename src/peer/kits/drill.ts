@@ -1,12 +1,12 @@
-// What a drill assumes: a kit is needed when this machine is gone, and its house with it. So only the answers of the other holders
-// count, and those of the lost machines only show what there is to restore.
+// The assumptions of a drill (`potluck kit check`). A kit is needed when this machine and its zone are lost, so only
+// the other holders' answers count. The answers of the machines assumed lost only show what there is to restore.
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from '../../core/peer.ts'
-import type { Online } from '../node/online.ts'
 import { zoneNamed } from '../health/risk/subject.ts'
+import type { Online } from '../node/online.ts'
 import type { Contents, KitFolder } from './contents.ts'
 
-/** This machine, and its house if the cluster has another. */
+/** The machines assumed lost with this one: its whole zone if the cluster has another, and otherwise only itself. */
 export function lostWithThis(online: Pick<Online, 'components'>): PeerId[] {
   const { members } = online.components
   const house = zoneNamed(online, members.member(members.self)?.zone ?? '')?.peers ?? []
@@ -15,8 +15,8 @@ export function lostWithThis(online: Pick<Online, 'components'>): PeerId[] {
 }
 
 /**
- * A storage machine, or one of another cluster, is not what the kit replaces. The holders that have answered tell whose kit it is,
- * since this machine may not have heard of it yet.
+ * The machines that a drill assumes lost: none if this is a storage machine or the kit belongs to another cluster. The
+ * cluster is identified by the holders that answered, since this machine's ledger may not have the kit yet.
  */
 export function lostInDrill(online: Pick<Online, 'components'>, holders: readonly { peer: PeerId }[]): PeerId[] {
   const { ledger, members } = online.components
@@ -24,7 +24,7 @@ export function lostInDrill(online: Pick<Online, 'components'>, holders: readonl
   return isOurs && ledger.roleOf(members.self) !== 'storage' ? lostWithThis(online) : []
 }
 
-/** By folder, the state that this machine's head names. */
+/** The CID of the state that this machine has published, by folder ID. */
 export type Published = ReadonlyMap<string, CID | null | undefined>
 
 export function publishedHere({ folders }: Pick<Online, 'folders'>): Published {
@@ -32,7 +32,10 @@ export function publishedHere({ folders }: Pick<Online, 'folders'>): Published {
   return new Map(written.map(({ options, replication }) => [options.id, replication.head().grouped]))
 }
 
-/** A holder that the members cannot reach may still answer a kit, with a complete but older folder. `own`: before and after the visit. */
+/**
+ * Whether the holders lack this machine's latest state. A holder that the members cannot reach may still answer a kit,
+ * with a complete but older folder. `own`: the published states before and after the survey.
+ */
 function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolean {
   return own.every((states) => states.get(id) && !records.states.some((known) => known.equals(states.get(id))))
 }

@@ -1,5 +1,5 @@
-// Recovery kits as commands and programs use them. Making, confirming and revoking one is a statement in the ledger, followed by
-// the keys that it calls for. The secret of a kit is returned once and stored nowhere.
+// The operations on recovery kits. Creating, confirming or revoking a kit appends a statement to the ledger, and then
+// distributes the folder keys that this requires. The secret of a kit is returned once and never stored.
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -8,20 +8,20 @@ import type { PeerId } from '../../core/peer.ts'
 import { timeOf } from '../../core/units.ts'
 import { formatKitKey } from '../../folders/private/kit-key.ts'
 import { lettersOf, secretBytes, seedOf } from '../../folders/private/recovery-key.ts'
-import { NodeError } from '../home/errors.ts'
 import { packAddress } from '../../network/p2p/packed-address.ts'
-import { catchUp } from '../node/catch-up.ts'
-import { awaited, awaitedHere, isUnconfirmed } from '../node/kits.ts'
-import type { Online } from '../node/online.ts'
 import { getsKeys, kitIdOf } from '../../network/rights/kits.ts'
 import { ledgerTimes } from '../../network/rights/limits.ts'
 import { type Kit, levelIn } from '../../network/rights/state.ts'
+import { NodeError } from '../home/errors.ts'
+import { catchUp } from '../node/catch-up.ts'
+import { awaited, awaitedHere, isUnconfirmed } from '../node/kits.ts'
+import type { Online } from '../node/online.ts'
 import type { AccessDeps } from '../operations/folders/access.ts'
 import { chooseAddresses, worksFromAfar } from './addresses.ts'
 import { addressesOf, noteKit } from './papers.ts'
 import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
 
-/** Each valid kit adds an envelope to every new key. */
+/** The most unrevoked kits. Every new folder key is encrypted once for each of them, which enlarges the ledger. */
 const kitsMax = 32
 
 export function peerKits(deps: KitsDeps): Peer['kits'] {
@@ -42,7 +42,7 @@ export function peerKits(deps: KitsDeps): Peer['kits'] {
   }
 }
 
-/** A kit may have been made, or its maker forgotten, a moment ago. */
+/** Catches up with the other members, since a kit may have been created, or its creator forgotten, a moment ago. */
 async function upToDate({ needOnline, needFolders, clock }: AccessDeps, signal: AbortSignal): Promise<Online> {
   const folders = needFolders()
   await catchUp(needOnline(), clock, signal)
@@ -59,7 +59,7 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
-  const unreached = await spread(deps, signal)
+  const unreached = await distributeKeys(deps, signal)
   const holders = holdersOf(online)
   const addresses = holders.map(({ address }) => packAddress(address))
   const key = formatKitKey({ secret, id: kitIdOf(statement.id), addresses })
@@ -68,7 +68,10 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   return { ...(await infoOf(online, statement.id, signal)), key, holders, unreached, localOnly: !isFar }
 }
 
-/** An earlier release would drop the statement, and with it all later ones. Only the vault knows the storage machines. */
+/**
+ * Throws unless all members support kits. An older potluck would drop the kit's ledger statement and all later ones.
+ * Storage machines are checked through the vault, since the plain pins do not include them.
+ */
 async function requireUpgraded({ components }: Online, options: Abortable): Promise<void> {
   const { ledger, pins, openVault } = components
   const hasStorage = ledger.admitted().some((peer) => ledger.roleOf(peer) === 'storage')
@@ -99,15 +102,15 @@ async function change(
   const { ledger } = online.components
   const id = lettersOf(String(typed).trim().toLowerCase())
   const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
-  // What was typed is not repeated: it may be the key.
+  // The error does not echo the input, which may be the kit's secret key.
   if (!statement || !kit) throw new NodeError('KIT_UNKNOWN', "there is no kit with this ID; 'potluck kit ls' shows all")
   const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
   if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
-  const unreached = await spread(deps, signal)
+  const unreached = await distributeKeys(deps, signal)
   return { ...(await infoOf(online, statement, signal)), changed, unreached }
 }
 
-/** Throws ROLE_REFUSED for a revoked kit, and on a machine that reads none of the folders for which it waits. */
+/** Throws ROLE_REFUSED if the kit is revoked, or this machine reads none of the folders whose keys the kit lacks. */
 function needsConfirming({ components }: Online, kit: Kit): boolean {
   if (kit.isRevoked) throw new CoreError('ROLE_REFUSED', "this kit was revoked; 'potluck kit create' makes a new one")
   if (!isUnconfirmed(components, kit)) return false
@@ -118,20 +121,22 @@ function needsConfirming({ components }: Online, kit: Kit): boolean {
   )
 }
 
-/** Hands out the keys that are due, and returns the members that do not have the ledger afterwards. */
-async function spread({ needOnline, clock }: AccessDeps, signal: AbortSignal): Promise<PeerId[]> {
+/** Distributes missing folder keys and syncs the ledger. Returns the members that could not be reached. */
+async function distributeKeys({ needOnline, clock }: AccessDeps, signal: AbortSignal): Promise<PeerId[]> {
   const { ledger, keys, members } = needOnline().components
   for (const folder of ledger.state.folders.keys())
     if (levelIn(ledger.state, folder, members.self) !== 'none') await keys.handOut(folder)
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  const tell = (peer: PeerId): Promise<PeerId[]> =>
+  const syncLedger = (peer: PeerId): Promise<PeerId[]> =>
     withDeadline(clock, ledgerTimes.pushMs, 'sending a kit', (signal) => ledger.syncWith(peer, { signal }), {
       signal,
     }).then(
       () => [],
       () => [peer],
     )
-  return (await Promise.all(others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : tell(peer))))).flat()
+  return (
+    await Promise.all(others.map(({ peer, liveness }) => (liveness === 'dead' ? [peer] : syncLedger(peer))))
+  ).flat()
 }
 
 async function infoOf(online: Online, statement: string, signal: AbortSignal): Promise<KitInfo> {

@@ -1,20 +1,20 @@
-// What people have on paper, as far as the cluster can know: whether a recovery key was ever shown, and the addresses in a kit. Both
-// are records without any secret. Release 0.3.0 wrote none, so its keys and kits count as they did.
+// Tracks what users may have printed: whether a recovery key was ever shown, and the addresses in each kit. Both are
+// records without any secret. Release 0.3.0 wrote no such records, so its keys and kits are assumed to be usable.
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { prefixOfSet } from '../../content/pins/group-keys.ts'
+import { isWanted, pinOf } from '../../content/pins/pin.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { flag, list, type Message, message, peerId, row, text } from '../../core/shapes.ts'
 import { decoded } from '../../folders/registry/definitions.ts'
-import { NodeError } from '../home/errors.ts'
-import type { Online } from '../node/online.ts'
-import { prefixOfSet } from '../../content/pins/group-keys.ts'
-import { isWanted, pinOf } from '../../content/pins/pin.ts'
 import { kitsOpening } from '../../network/rights/kits.ts'
 import { levelIn } from '../../network/rights/state.ts'
 import type { Finding } from '../health/findings/causes.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Online } from '../node/online.ts'
 import { lostWithThis } from './drill.ts'
 
 type Peer = Pick<Online, 'components' | 'host'>
@@ -31,7 +31,7 @@ const addressLists = message(
 const shownKey = (folder: string, peer: PeerId): string => `key-shown/${folder}/${peer}`
 const addressesKey = (kit: string): string => `kit-addresses/${kit}`
 
-/** A key that cannot be recorded must still be shown, so this never throws. */
+/** Records whether a folder's recovery key was shown. Never throws, because the key must be shown even then. */
 export async function noteKey({ components }: Peer, folder: string, isShown: boolean): Promise<void> {
   await components.records.put(shownKey(folder, components.members.self), shownFlags.encode(isShown)).catch(() => {})
 }
@@ -47,8 +47,8 @@ export function addressesOf({ components: { members }, host: { network } }: Peer
   return [...(members.member(peer)?.addresses ?? []), ...(known ?? [])].map(withoutPeerId)
 }
 
-/** Whether a person could open a private folder after the loss of all its readers, which are among `targets`. */
-export async function wayBack(
+/** Whether a person could open a private folder after losing the machines `targets`, which include all its readers. */
+export async function recoverabilityOf(
   online: Peer,
   folder: string,
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
@@ -66,7 +66,7 @@ export async function wayBack(
   const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
   const keys = await Promise.all(readers.map((peer) => read(shownKey(folder, peer), shownFlags)))
   const connected = new Set([members.self, ...online.host.network.connected().map(({ peer }) => peer)])
-  // Where a machine that is away listens now cannot be known.
+  // The current addresses of an offline machine are unknown, so assume that the kit's address still works.
   const leadsToSurvivor = ({ peerId: peer, address }: KitCreated['holders'][number]): boolean =>
     !targets.has(peer) &&
     (members.member(peer)?.state ?? 'left') !== 'left' &&
@@ -83,7 +83,7 @@ export async function wayBack(
   return { severity: 'loss', paper: all.length > 0 ? 'outdated' : 'unprinted' }
 }
 
-/** The private folders that nobody could open after the loss of their only reader, or of this house. */
+/** The private folders that nobody could open after the loss of their only reader, or of this machine's zone. */
 export async function paperFindings(
   online: Peer & Pick<Online, 'folders' | 'machines'>,
   { signal }: Abortable,
@@ -96,12 +96,12 @@ export async function paperFindings(
   for (const id of ledger.state.folders.keys()) {
     const readers = present.filter((peer) => levelIn(ledger.state, id, peer) !== 'none')
     const lost = readers.every((peer) => house.includes(peer)) ? house : readers.slice(0, 1)
-    // Without a survivor the lack of copies comes first.
+    // Skip the folder if no machine would survive: the lack of copies is then the more important finding.
     if (readers.length === 0 || lost.length >= present.length || !ledger.soleReaderOf(...lost).includes(id)) continue
-    const { paper, severity } = await wayBack(online, id, { targets: new Set(lost), signal })
+    const { paper, severity } = await recoverabilityOf(online, id, { targets: new Set(lost), signal })
     if (severity === 'unknown') doubts = [{ cause: 'doubt', doubt: 'records', unreached: [] }]
     const peer = readers.includes(members.self) ? undefined : readers[0]
-    // A reader may know other addresses of a holder than this machine does.
+    // Only a reader reports an outdated kit, because it may know addresses of a holder that this machine does not.
     if (severity !== 'loss' || (paper === 'outdated' && peer)) continue
     const open = online.folders?.all().find(({ options }) => options.id === id)?.options.name
     const folder = peer ? undefined : (open ?? online.components.keys.nameOf(id))
@@ -114,7 +114,7 @@ export async function paperFindings(
   return [...findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone')), ...doubts]
 }
 
-/** The ledger also lists folders that were removed. */
+/** Whether the cluster still keeps the folder's content. The ledger cannot show that: it also lists removed folders. */
 async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
   const groups = await components
     .vault()

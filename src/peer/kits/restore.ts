@@ -1,4 +1,5 @@
-// Using a kit: the drill, which only asks the holders, and the restore, which recovers each folder as a recovery key does.
+// The two uses of a recovery kit. A drill (`kit check`) only asks the holders what they have. A restore downloads each
+// folder, with the same procedure as for a folder's recovery key.
 
 import { join } from 'node:path'
 import type { FindingInfo } from '../../api/findings.ts'
@@ -11,14 +12,14 @@ import { FoldersError } from '../../folders/errors.ts'
 import { type KitKey, parseKitKey } from '../../folders/private/kit-key.ts'
 import { recoveredAt, recoverFolder, type Source } from '../../folders/private/recovery.ts'
 import { seedOf } from '../../folders/private/recovery-key.ts'
-import { type Config, readSettings } from '../home/config.ts'
-import { NodeError } from '../home/errors.ts'
 import { unpackAddress } from '../../network/p2p/packed-address.ts'
 import { typedAddress } from '../../network/p2p/typed-address.ts'
-import type { OnlineDeps } from '../node/online.ts'
 import { foldersAwaiting, isOrphaned } from '../../network/rights/kits.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import { type BarrierDeps, passOn } from '../operations/barrier.ts'
+import { type Config, readSettings } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { OnlineDeps } from '../node/online.ts'
+import { type BarrierDeps, publishPending } from '../operations/barrier.ts'
 import { type AccessDeps, ownRecoveryKey } from '../operations/folders/access.ts'
 import { requireFlag, requireTime } from '../operations/folders/arguments.ts'
 import { outdatedReasons, writtenOut } from '../operations/folders/recovered.ts'
@@ -35,7 +36,7 @@ export interface KitsDeps extends AccessDeps, BarrierDeps, Pick<OnlineDeps, 'hom
 
 type Options = Pick<Source, 'atMs'> & LongOptions & { from?: string | undefined; trash?: boolean | undefined }
 
-/** More than `kit create` writes. */
+/** The most addresses that are dialed for one kit. `kit create` writes fewer. */
 const addressesMax = 64
 
 async function visit(
@@ -67,7 +68,7 @@ async function visit(
   return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
 }
 
-/** Undefined unless the user has set it. */
+/** The `rendezvous` setting, or undefined if the user has not set it. */
 async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<string | undefined> {
   const { rendezvous } = config()
   return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
@@ -79,9 +80,9 @@ export async function checkKit(
   typed: string,
   options: Options & { signal: AbortSignal },
 ): Promise<KitChecked> {
-  // A mistyped key costs no scan.
+  // Reject a mistyped key before the folders are scanned.
   parseKitKey(String(typed))
-  const omitted = await passOn(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
+  const omitted = await publishPending(deps, deps.needOnline().folders, { ...options, isPrivateOnly: true })
   const published = publishedHere(deps.needOnline())
   const { key, visiting, survey, contents } = await visit(deps, typed, { ...options, isDrill: true })
   const [{ id }, { folders, others }] = [key, contents]
@@ -93,7 +94,7 @@ export async function checkKit(
     publishedHere(deps.needOnline()),
   ])
   const findings = without.length > 0 ? await deps.findings(options) : []
-  // The second house is gone, and the machines that are left would burn together.
+  // Without an off-site copy, all remaining machines could be lost together.
   for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
   const advice = `it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`
@@ -105,7 +106,7 @@ export async function checkKit(
   const shown = folders.map(({ name, holders }) => ({ name, holders }))
   const uncovered = await uncoveredBy(deps, contents, options)
   const state = isWaiting ? 'unconfirmed' : 'active'
-  // The barrier names the files, and the status has the advice.
+  // Merge duplicates: take the message from `omitted`, which names the files, and the advice from `findings`.
   const byCause = Map.groupBy(
     [...findings, ...(without.length > 0 ? omitted : [])],
     ({ cause, folder }) => `${cause} ${folder}`,
@@ -189,7 +190,7 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
   )
 }
 
-/** The folder keeps its name unless this machine knows another of that name. */
+/** Chooses a restored folder's name and creates its directory. A name that is already in use gets a number. */
 async function placeFor(
   { needFolders, placeOf, environment }: KitsDeps,
   folder: KitFolder,
@@ -197,7 +198,7 @@ async function placeFor(
   options: Options,
 ): Promise<{ name: string; path: string }> {
   const [folders, path] = [needFolders(), await placeOf(join(parent, folder.directory))]
-  // Failing here costs no download, and leaves no folder that takes the name.
+  // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
   await environment.makeDirectory(path)
   const earlier = recoveredAt(folders, folder.id, path)
   if (earlier) return { name: earlier.name, path }

@@ -1,5 +1,5 @@
-// The addresses at which no holder answered for a kit, as people read them.
-// Both the errors of a drill or restore and the command's own output name them.
+// Formats the addresses in a recovery kit at which no holder answered.
+// They appear in the errors and the output of `kit check` and `kit restore`.
 import type { KitHolder } from '../../api/kits.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
 

@@ -1,5 +1,5 @@
-// Asks the holders of a kit what they have. Each sends its ledger, which is checked here like any other, and for every folder its
-// heads and groups. Nothing is stored, so a drill and a restore begin alike.
+// A survey asks the holders named in a recovery kit what they have. Each sends its ledger, whose signatures are
+// verified here, and every folder's heads and groups. It stores nothing. `kit check` and `kit restore` both begin here.
 import type { KitHolder } from '../../api/kits.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -18,25 +18,25 @@ import {
   type NextFrame,
   type RecoveryFrame,
 } from '../../folders/private/recovery-stream.ts'
-import { NodeError } from '../home/errors.ts'
 import { NetError } from '../../network/p2p/errors.ts'
-import type { Visitor } from '../node/recovery.ts'
 import { KeyRing } from '../../network/rights/keys.ts'
 import { kitIdOf } from '../../network/rights/kits.ts'
 import { ledgerLimits } from '../../network/rights/limits.ts'
 import { Graph } from '../../network/rights/resolve.ts'
 import type { Kit, State } from '../../network/rights/state.ts'
 import { decodeStatement, isSigned, type Statement } from '../../network/rights/statement.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Visitor } from '../node/recovery.ts'
 
 export interface Visiting extends Abortable {
-  /** The ID. */
+  /** The kit's ID. */
   kit: string
   visitor: Visitor
   signer: Pick<Signer, 'verify'>
   clock: Clock
-  /** It asks for locked states, which a holder may give to a revoked kit. */
+  /** Only locked states are wanted, which a holder may serve even to a revoked kit. */
   isLockedOnly?: boolean
-  /** The holders are to look for the blocks on their disks. */
+  /** Asks the holders to check that the blocks exist on their disks. */
   isDrill?: boolean | undefined
 }
 
@@ -52,7 +52,7 @@ export interface Answer {
 
 export interface Survey {
   kit: Kit
-  /** Of all answers together. */
+  /** The ledger state, merged from all answers. */
   state: State
   statements: Statement[]
   ring: KeyRing
@@ -63,7 +63,7 @@ export interface Survey {
 /** Far more than the ledger and heads of any household, and little enough to keep in memory. */
 const surveyBytesMax = 256 * 1024 * 1024
 
-/** Without `folder` it asks for the survey. Throws what `knock` and `read` throw. */
+/** Requests a folder from one holder, or its survey answer without `folder`. Throws what `knock` and `read` throw. */
 export async function ask<T>(
   { kit, visitor, isDrill, clock, signal }: Visiting,
   { address, folder }: { address: string; folder?: string },
@@ -89,7 +89,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
     )
   const asked = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(
-    // A holder may have several addresses.
+    // A holder may have several addresses. Read its answer only from the first that connects.
     addresses.map((address) =>
       ask(visiting, { address }, (next, { peer }) => {
         if (!asked.has(peer)) asked.set(peer, readAnswer(next, { address, peer }, visiting, key))
@@ -104,14 +104,14 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
     const address = addresses[at]!
     return one.status === 'fulfilled' ? { address, peerId: one.value.peer } : { address, why: whyOf(one.reason) }
   })
-  // Whoever still serves it has not heard of that.
+  // One report of a revocation is enough: holders that still serve the kit have not received the revocation yet.
   const revoked = failures.find((error) => error instanceof RevokedError)
   if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
   if (answers.length === 0) throw unanswered(failures, holders)
   return { ...surveyOf(visiting, key, answers), holders }
 }
 
-/** What these answers show by themselves. Throws RECOVERY_REFUSED for a revoked kit. */
+/** Builds a survey from only these answers. Throws RECOVERY_REFUSED for a revoked kit. */
 export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Omit<Survey, 'holders'> {
   const graph = new Graph()
   for (const { statements } of answers) for (const statement of statements) graph.add(statement)
@@ -142,7 +142,7 @@ async function readAnswer(
 ): Promise<Answer> {
   const [graph, folders] = [new Graph(), new Map<string, Holding>()]
   let frames: RecoveryFrame[] = []
-  // A holder sends its ledger first, and ends the visit if it cannot read the records that list the folders.
+  // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders.
   const explained = (error: unknown): never => {
     if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
     const why = `it knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that gives no space cannot`

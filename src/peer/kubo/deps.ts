@@ -1,8 +1,8 @@
 // What the operations behind Kubo's RPC and the Pinning Service API need from a peer.
 import type { Peer } from '../../api/operations.ts'
+import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { Config } from '../home/config.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
-import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { PinningDeps } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
@@ -23,7 +23,7 @@ export interface RpcDeps extends OnlineDeps {
   pinning: () => PinningDeps
 }
 
-/** Who has sent a request. */
+/** The authenticated sender of a request. */
 export interface Caller {
   /** Undefined for the API's own token. */
   keyId: string | undefined

@@ -5,16 +5,16 @@ export const rpcLimits = {
   entriesMax: 500_000,
   /** Arguments, blocks or CAR files of one request. */
   argumentsMax: 10_000,
-  /** The path of an uploaded entry, and the target of a link. */
+  /** The path of an uploaded entry, and the target of a symbolic link. */
   pathBytesMax: 4_096,
-  /** Blocks, pins or states that one request works on at a time. */
+  /** Blocks, pins or status lookups that one request processes concurrently. */
   atOnce: 16,
 } as const
 
 export const requestLimits = {
   /** Requests on one machine. All are kept in memory. */
   requestsMax: 10_000,
-  /** Half of the wishes that a pin may have, so that the user can still pin it. */
+  /** API requests for one CID: half of the pin requests that a pin may have, so that the user can still pin it. */
   perCidMax: 32,
   /** The JSON of one request. */
   bodyBytesMax: 16 * 1024,

@@ -1,19 +1,19 @@
-// Fetching from the origins of a pin request. A private cluster does that through a separate, outbound-only host, whose Bitswap
-// answers from an empty store.
+// Fetches content from the origins of a Pinning Service API request: the peers that the client says have it. A private
+// cluster uses a separate, outbound-only host for this. Its Bitswap answers from an empty store, so it reveals nothing.
 import type { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
+import { openMemoryStore } from '../../content/store/memory.ts'
+import { MemoryDisk } from '../../content/store/memory-disk.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Lease } from '../../core/ports.ts'
 import { Bitswap } from '../../network/exchange/bitswap.ts'
 import { Exchange } from '../../network/exchange/exchange.ts'
-import { newHeld } from '../../network/exchange/memory-budgets.ts'
+import { newMemoryBudgets } from '../../network/exchange/memory-budgets.ts'
 import { Pacing } from '../../network/exchange/pacing.ts'
 import { Throttle } from '../../network/exchange/throttle.ts'
 import { throttledNetwork } from '../../network/exchange/throttled-network.ts'
 import { bareAddress, isAddress, parseAddress, peerOfAddress } from '../../network/p2p/addresses.ts'
 import { openOutboundHost } from '../../network/p2p/outbound.ts'
-import { openMemoryStore } from '../../content/store/memory.ts'
-import { MemoryDisk } from '../../content/store/memory-disk.ts'
 import type { RpcDeps } from './deps.ts'
 
 const tcpOrigin = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+\/(p2p|ipfs)\/[^/]+$/
@@ -39,7 +39,7 @@ export async function fetchFromOutside(
   throttles.download.limit(peer.settings['limit.download'])
   const common = { ...throttles, network: throttledNetwork(host.network, throttles), clock, log }
   await using nothing = await openMemoryStore({ disk: new MemoryDisk(), linksOf, clock })
-  await using bitswap = await Bitswap.open({ ...common, store: nothing, held: newHeld(), onSent: () => {} })
+  await using bitswap = await Bitswap.open({ ...common, store: nothing, held: newMemoryBudgets(), onSent: () => {} })
   const findProviders = async function* () {
     for (const origin of origins) yield { ...origin, via: 'peers' as const }
   }

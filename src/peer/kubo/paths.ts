@@ -1,10 +1,10 @@
-// Reading by an IPFS path: a CID or an IPNS name, with a path below it. The cluster's names, labels and folders mean nothing here,
-// and no caller reaches a private folder.
+// Reads content by IPFS path: a CID or an IPNS name, with an optional path below it. The cluster's names, labels and
+// folder paths are not accepted, and no caller can read a private folder.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
 import { isPrivateBlock } from '../../core/block.ts'
 import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
-import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
 import { NodeError } from '../home/errors.ts'
 import { type Content, rootOf } from '../operations/content.ts'
 import type { Caller, RpcDeps } from './deps.ts'
@@ -18,7 +18,8 @@ export interface RpcContext {
 /** Throws REF_INVALID, REQUEST_INVALID, and ROLE_REFUSED on a storage machine. */
 export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path: string): Promise<Ref> {
   const ref = path.startsWith('/ipns/') ? path : formatRef(parseRef(path))
-  // A key must not even learn that a private folder has the content. The user is told, before other machines are asked for it.
+  // A caller with an access key must not even learn that a private folder has the content. The owner gets the error
+  // below, before the CID is revealed to other machines.
   const { space, ...resolved } = await deps.peer.reading.resolve(ref, {
     signal,
     isAnonymous: caller.keyId !== undefined,
@@ -28,13 +29,13 @@ export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path
   return resolved
 }
 
-/** Fetches only the blocks on the way. */
+/** Resolves a path to its CID, and fetches only the blocks along the path. */
 export async function cidAt(context: RpcContext, path: string): Promise<CID> {
   const resolved = await resolveIpfsPath(context, path)
   return await context.deps.peer.reading.run(path, 'ls', { signal: context.signal, resolved }, rootOf)
 }
 
-/** `reason` is one that `Reading` knows: `cat` and `ls` only cache what they fetch. */
+/** Resolves a path and streams the results of `work`. If `reason` is `cat` or `ls`, fetched blocks are only cached. */
 export async function* readAt<T>(
   context: RpcContext,
   path: string,

@@ -1,5 +1,5 @@
-// The requests of the Pinning Service API on this machine. Each is stored before it is acknowledged; a few at a time are fetched
-// and pinned in the background, with retries. A key sees its own requests, and the API's token sees all.
+// The requests of the Pinning Service API on this machine. Each is stored before it is acknowledged; a few at a time
+// are fetched and pinned in the background, with retries. An access key sees its own requests; the API token sees all.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -11,15 +11,15 @@ import { refuseOnStorage } from '../operations/role-guard.ts'
 import { type Caller, type RpcDeps, requestsTable } from './deps.ts'
 import { requestLimits, rpcLimits } from './limits.ts'
 import { type RpcContext, resolveIpfsPath } from './paths.ts'
-import { contentKey, type PinRequest, type RequestedPin, type Verdict } from './request-record.ts'
 import { keepRequested, releaseRequested, verdictOfKept } from './request-pinning.ts'
+import { contentKey, type RequestedPin, type ServiceRequest, type Verdict } from './request-record.ts'
 
-export type RequestStatus = Verdict & { request: PinRequest }
+export type RequestStatus = Verdict & { request: ServiceRequest }
 
 interface Entry {
-  request: PinRequest
+  request: ServiceRequest
   readonly content: string
-  /** Monotonic times: of the next attempt, and until which a listing may reuse `pinned`. */
+  /** The monotonic time of the next attempt. Below, `pinned` caches that status for listings until `untilMs`. */
   dueMs: number
   pinned?: { verdict: Verdict; untilMs: number } | undefined
 }
@@ -40,7 +40,10 @@ export class PinRequests {
   constructor(deps: RpcDeps) {
     this.#deps = deps
     this.#table = deps.store.table(requestsTable)
-    const stored = Array.from(this.#table.range({}), ([, row]) => JSON.parse(Buffer.from(row).toString()) as PinRequest)
+    const stored = Array.from(
+      this.#table.range({}),
+      ([, row]) => JSON.parse(Buffer.from(row).toString()) as ServiceRequest,
+    )
     for (const request of stored.sort((a, b) => a.createdMs - b.createdMs)) this.#remember(request)
     this.#schedule()
   }
@@ -52,7 +55,7 @@ export class PinRequests {
     return await this.#changes.run(async () => {
       const old = replaced === undefined ? undefined : this.#visible(context.caller, replaced).request
       this.#requireRoom(pin, old)
-      const request: PinRequest = {
+      const request: ServiceRequest = {
         id: Buffer.from(random.bytes(8)).toString('hex'),
         keyId: old ? old.keyId : context.caller.keyId,
         createdMs: Math.max(Math.round(clock.nowMs()), this.#lastCreatedMs + 1),
@@ -80,7 +83,7 @@ export class PinRequests {
   /** The requests that match, newest first. */
   async list(
     { caller, signal }: RpcContext,
-    matches: (request: PinRequest, content: string) => boolean,
+    matches: (request: ServiceRequest, content: string) => boolean,
   ): Promise<RequestStatus[]> {
     refuseOnStorage(this.#deps.needOnline())
     const found: RequestStatus[] = []
@@ -108,11 +111,11 @@ export class PinRequests {
     throw new NodeError('REF_NOT_FOUND', 'there is no pin request with this ID')
   }
 
-  #requireRoom({ cid }: RequestedPin, old: PinRequest | undefined): void {
+  #requireRoom({ cid }: RequestedPin, old: ServiceRequest | undefined): void {
     const { requestsMax, perCidMax } = requestLimits
     const content = contentKey(cid)
     const same = [...this.#entries.values()].filter((entry) => entry.content === content)
-    // A replaced request stays for a while, and must not keep its successor out.
+    // A replaced request stays for a while, and must not make its replacement exceed the limits.
     const slack = old ? 1 : 0
     if (this.#entries.size >= requestsMax + slack)
       throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests`)
@@ -136,12 +139,12 @@ export class PinRequests {
     return { ...verdict, request }
   }
 
-  #remember(request: PinRequest): void {
+  #remember(request: ServiceRequest): void {
     this.#entries.set(request.id, { request, content: contentKey(request.pin.cid), dueMs: 0 })
     this.#lastCreatedMs = Math.max(this.#lastCreatedMs, request.createdMs)
   }
 
-  async #write(requests: PinRequest[]): Promise<void> {
+  async #write(requests: ServiceRequest[]): Promise<void> {
     await this.#table.write(
       requests.map((request) => ({ put: request.id, value: Buffer.from(JSON.stringify(request)) })),
     )
@@ -170,12 +173,12 @@ export class PinRequests {
     if (Number.isFinite(nextMs)) this.#cancelTimer = clock.timer(nextMs - nowMs, () => this.#schedule())
   }
 
-  #awaitsSuccessor({ successor }: PinRequest): boolean {
+  #awaitsSuccessor({ successor }: ServiceRequest): boolean {
     const next = successor === undefined ? undefined : this.#entries.get(successor)?.request
     return next !== undefined && (next.stage === 'queued' || this.#awaitsSuccessor(next))
   }
 
-  #start(request: PinRequest): void {
+  #start(request: ServiceRequest): void {
     const stop = new AbortController()
     const done = this.#attempt(request, stop.signal)
       .catch((error: unknown) => {
@@ -189,7 +192,7 @@ export class PinRequests {
     this.#running.set(request.id, { stop, done, isFetch: request.stage === 'queued' })
   }
 
-  async #attempt(request: PinRequest, signal: AbortSignal): Promise<void> {
+  async #attempt(request: ServiceRequest, signal: AbortSignal): Promise<void> {
     const { id, stage } = request
     const work = stage === 'queued' ? keepRequested : releaseRequested
     const failure = await this.#deps.operations
@@ -212,7 +215,7 @@ export class PinRequests {
     })
   }
 
-  #explain({ pin }: PinRequest, { message }: { message: string }): string {
+  #explain({ pin }: ServiceRequest, { message }: { message: string }): string {
     const { settings } = this.#deps.peer
     const isIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
     const hint = isIgnored ? "; its origins are used only after 'potluck config pins.origins true'" : ''
@@ -225,6 +228,6 @@ export class PinRequests {
   }
 }
 
-function isVisible({ stage, keyId }: PinRequest, caller: Caller): boolean {
+function isVisible({ stage, keyId }: ServiceRequest, caller: Caller): boolean {
   return stage !== 'removed' && (caller.keyId === undefined || caller.keyId === keyId)
 }

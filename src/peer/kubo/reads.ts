@@ -1,10 +1,6 @@
 // The reads of Kubo's RPC: files, archives, blocks, listings and the shape of a DAG.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
-import { type Block, codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { BlockReader } from '../../core/ports.ts'
-import { lastName } from '../../core/ref.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { exportCar } from '../../content/files/read/car.ts'
 import { Seen, walkDag } from '../../content/files/read/dag.ts'
@@ -14,6 +10,10 @@ import { tarOf } from '../../content/files/read/tar.ts'
 import { decodePb, type Link } from '../../content/files/unixfs/dag-pb.ts'
 import { decodedAs, linksOf } from '../../content/files/unixfs/links.ts'
 import { attributesOf, unixfsOf } from '../../content/files/unixfs/unixfs.ts'
+import { type Block, codecs } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { lastName } from '../../core/ref.ts'
 import { rpcLimits } from './limits.ts'
 import { type RpcContext, readAt } from './paths.ts'
 
@@ -95,7 +95,7 @@ export async function* linksAt(
   paths: readonly string[],
   { depthMax, isUnique }: { depthMax: number; isUnique: boolean },
 ): AsyncGenerator<{ from: CID; link: Link }> {
-  /** The most levels that were left when a block was met. */
+  /** For each visited block, the greatest remaining depth with which it was reached. */
   const visited = new Map<string, number>()
   async function* below(reader: BlockReader, from: CID, depth: number, options: Abortable): ReturnType<typeof linksAt> {
     if (depth >= depthMax || from.code === codecs.raw) return

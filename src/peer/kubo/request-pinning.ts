@@ -1,17 +1,17 @@
-// What a pin request does to the pins: it adds one wish with its own tag, and ends only that. A peer outside a cluster has no
-// wishes, and keeps the content under a named root instead.
+// Maps each request of the Pinning Service API to one cluster pin request, tagged with its ID so that a removal ends
+// only that one. A peer outside a cluster has no pin requests, and keeps the content under a named root instead.
 import { CID } from 'multiformats/cid'
 import type { Lease } from '../../core/ports.ts'
 import { clusterPins, holdersPossible, pinContent } from '../operations/pins.ts'
 import { refuseOnStorage } from '../operations/role-guard.ts'
 import type { RpcDeps } from './deps.ts'
 import { fetchFromOutside, peersAt } from './origins.ts'
-import type { PinRequest, Verdict } from './request-record.ts'
+import type { ServiceRequest, Verdict } from './request-record.ts'
 
 const rootPrefix = 'request/'
 
-/** Fetches the content and writes the wish. Repeating it is harmless. */
-export async function keepRequested(deps: RpcDeps, request: PinRequest, signal: AbortSignal): Promise<void> {
+/** Fetches the content and writes the cluster pin request. Idempotent. */
+export async function keepRequested(deps: RpcDeps, request: ServiceRequest, signal: AbortSignal): Promise<void> {
   const online = deps.needOnline()
   refuseOnStorage(online)
   const root = CID.parse(request.pin.cid)
@@ -24,13 +24,19 @@ export async function keepRequested(deps: RpcDeps, request: PinRequest, signal: 
     return await online.components.announcer.announce(root)
   }
   const isPinned = (await pins.status(root, { signal })) !== undefined
-  // What the user pinned while no peer ran has no wish yet, and would be taken for this request's.
+  // Content that the user pinned while no peer ran has no pin request yet. Add one, or removing this API request would
+  // unpin it.
   const isUnregistered = !isPinned && online.components.roots.has(root) && !(await pins.isRemoved(root, { signal }))
   if (isUnregistered) await pinContent(pinning, root, {}, { signal })
   await pinContent(pinning, root, { label: isPinned ? undefined : request.pin.name }, { tag: request.id, signal })
 }
 
-async function fetchRequested(deps: RpcDeps, { pin }: PinRequest, lease: Lease, signal: AbortSignal): Promise<void> {
+async function fetchRequested(
+  deps: RpcDeps,
+  { pin }: ServiceRequest,
+  lease: Lease,
+  signal: AbortSignal,
+): Promise<void> {
   const [root, origins, { settings }] = [CID.parse(pin.cid), peersAt(pin.origins ?? []), deps.peer]
   const isOpen = settings.network === 'open'
   const fetchInside = async (): Promise<void> => {
@@ -51,8 +57,8 @@ async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promis
   return ((await clusterPins(deps.pinning())?.status(root, { signal }))?.held ?? 0) > 0
 }
 
-/** Ends the request's wish, if it has one. */
-export async function releaseRequested(deps: RpcDeps, { id, pin }: PinRequest, signal: AbortSignal): Promise<void> {
+/** Ends the cluster pin request, or releases the named root, that was made for this API request. */
+export async function releaseRequested(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<void> {
   const [root, { pins: roots }] = [CID.parse(pin.cid), deps.store]
   await clusterPins(deps.pinning())?.unpin(root, { tag: id, isAutomatic: true, signal })
   if (!roots.kept(rootPrefix + id)) return
@@ -62,8 +68,8 @@ export async function releaseRequested(deps: RpcDeps, { id, pin }: PinRequest, s
   if (!isNeeded) await deps.needOnline().components.announcer.withdraw(root)
 }
 
-/** The state of a request whose wish was written: pinned while all the copies that the cluster can make are proven. */
-export async function verdictOfKept(deps: RpcDeps, { id, pin }: PinRequest, signal: AbortSignal): Promise<Verdict> {
+/** The status of a request in the stage `kept`: pinned while all the copies that the cluster can make are proven. */
+export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, signal: AbortSignal): Promise<Verdict> {
   const [root, pinning] = [CID.parse(pin.cid), deps.pinning()]
   if (deps.store.pins.kept(rootPrefix + id))
     return deps.store.has(root)

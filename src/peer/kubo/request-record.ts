@@ -8,19 +8,19 @@ export interface RequestedPin {
   meta?: Record<string, string>
 }
 
-export interface PinRequest {
-  /** Also the tag of its wish. */
+export interface ServiceRequest {
+  /** Also the tag of the cluster pin request that is made for it. */
   readonly id: string
   /** The access key that made it; absent for the API's token. */
   readonly keyId?: string | undefined
   /** Unique on this machine, since clients page by it. */
   readonly createdMs: number
   readonly pin: RequestedPin
-  /** kept: its wish is written. removed: the client no longer sees it, and its wish is still to be ended. */
+  /** `kept`: the content is pinned. `removed`: hidden from the client, but the content is not yet released. */
   readonly stage: 'queued' | 'kept' | 'failed' | 'removed'
   readonly failures: number
   readonly why?: string | undefined
-  /** The request that replaces it. Its wish stays while that one is queued. */
+  /** The ID of the request that replaces this one. The old content stays pinned while that request is queued. */
   readonly successor?: string | undefined
 }
 
@@ -31,7 +31,7 @@ export interface Verdict {
   details?: string | undefined
 }
 
-/** The same for both versions of a CID. */
+/** A key that is equal for the v0 and v1 forms of a CID. */
 export function contentKey(cid: string): string {
   return CID.parse(cid).toV1().toString()
 }

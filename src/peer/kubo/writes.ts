@@ -2,13 +2,13 @@
 import type { CID } from 'multiformats/cid'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
-import { Block, digestOf, inlineBytes, sha256Code } from '../../core/block.ts'
-import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import { addUpload, type UploadEntry, type UploadOptions } from '../../content/files/add/upload.ts'
 import { importCar } from '../../content/files/read/car.ts'
 import { unixfsV0 } from '../../content/files/unixfs/profiles.ts'
 import { hashedBlock } from '../../content/files/unixfs/unixfs.ts'
+import { Block, digestOf, inlineBytes, sha256Code } from '../../core/block.ts'
+import type { BlockWriter, Lease } from '../../core/ports.ts'
 import { NodeError } from '../home/errors.ts'
 import { contentOf, rootOf } from '../operations/content.ts'
 import { requireUnnamed } from '../operations/names.ts'
@@ -146,7 +146,7 @@ export async function pinAt(context: RpcContext, path: string): Promise<{ cid: C
   }
 }
 
-/** Moves a pin to the trash. A key never ends the holders' custody, even on an admin's machine. Throws STILL_NAMED. */
+/** Moves a pin to the trash. An access key never ends holders' custody, even on an admin. Throws STILL_NAMED. */
 export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<unknown> {
   return deps.operations.run({ signal }, async (signal) => {
     await requireUnnamed(deps.needOnline().components, cid, { signal })
@@ -154,7 +154,7 @@ export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<u
   })
 }
 
-/** The CID of an existing pin means that pin, even if a private folder has the same file. */
+/** Resolves without private folders, so that a pin's CID finds the pin even if a private folder has the same file. */
 function asAnonymous(context: RpcContext): RpcContext {
   return { ...context, caller: { ...context.caller, keyId: '' } }
 }

@@ -1,5 +1,5 @@
-// Keeps the listener that serves links to the home network in line with the setting `links.home`. It admits only private
-// addresses, because the machine may have a public one too.
+// Opens, moves and closes the listener that serves links to the home network, as the setting `links.home` changes.
+// It accepts only clients with private IP addresses, because the machine may also be reachable from the internet.
 import { isLocalIp } from '../../network/p2p/ip.ts'
 
 export interface Listening extends AsyncDisposable {
@@ -25,11 +25,11 @@ export class HomeListener implements AsyncDisposable {
     await this.apply(setting)
   }
 
-  /** One call at a time. Throws API_FAILED, and then listens where it did before. */
+  /** Applies a new setting. Calls must not overlap. On failure it restores the old listener and throws API_FAILED. */
   async apply(setting: string): Promise<void> {
     const before = this.#current?.setting ?? ''
     if (setting === before) return
-    // The new address may have the same port.
+    // Close the old listener first, since the new address may have the same port.
     await this.#close()
     try {
       await this.#open(setting)

@@ -1,6 +1,6 @@
-// The links of this machine as they lie on its disk, so that they survive a restart. The secret in a URL is kept as it is: whoever reads
-// this disk reads all that links show anyway, and people want to see a URL again. Passwords, which people use in several places, are
-// kept as hashes that take long to guess from.
+// Stores this machine's links, so that they survive a restart. The secret in a URL is stored in plain text: anyone who
+// can read this disk can read the linked content anyway, and users want to see a URL again. Passwords, which people
+// reuse elsewhere, are stored as scrypt hashes.
 import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
@@ -14,10 +14,10 @@ const saltBytes = 16
 const password = map('password', { salt: exactBytes('salt', saltBytes), hash: exactBytes('hash', hashBytes) })
 type Password = TypeOf<typeof password>
 
-/** Where the files go that are sent to a link, and how many have come. */
+/** The destination of an upload link, its size limit, and how much it has received. */
 const inbox = map('inbox', {
   folder: text('folder', limits.refCharactersMax),
-  /** Another folder may get the name. */
+  /** Identifies the folder even if another folder takes its name. */
   folderId: text('folder ID', limits.refCharactersMax),
   directory: text('directory', limits.refCharactersMax),
   maxBytes: count('size'),
@@ -27,27 +27,30 @@ const inbox = map('inbox', {
 export type Inbox = TypeOf<typeof inbox>
 
 const link = map('link', {
-  /** What makes its URL impossible to guess. */
+  /** The random part of the URL. */
   secret: text('secret', limits.refCharactersMax),
   ref: text('REF', limits.refCharactersMax),
   name: text('name', limits.refCharactersMax),
   isFolder: flag,
-  /** What it showed when that was last looked up, which this machine keeps; undefined for an inbox, and for a link that a release before 0.4.0 did not finish. */
+  /**
+   * The CID that the REF last resolved to. This machine keeps its content. Undefined for an upload link, and for a link
+   * that a release before 0.4.0 did not finish creating.
+   */
   shown: maybe(cid('CID')),
-  /** Shows what the REF means at any time. */
+  /** True if the link serves the REF's current content instead of a fixed CID. */
   follows: flag,
   madeMs: count('time'),
   expiresMs: maybe(count('time')),
   password: maybe(password),
-  /** Only of a link that receives files. It shows nothing. */
+  /** Set only for an upload link, which serves no content. */
   inbox: maybe(inbox),
 })
 export type Link = TypeOf<typeof link>
 
 const links = message(link, { refuse: (what) => new NodeError('HOME_INVALID', `the home has ${what} among its links`) })
 
-/** Links by the hash of their secret: looking one up takes no longer for a guess that is nearly right. */
-export class KeptLinks {
+/** The table of links, keyed by the hash of the secret so that lookup time reveals nothing about a secret. */
+export class LinkTable {
   readonly #table: TransactionalTable
 
   constructor(table: TransactionalTable) {
@@ -81,7 +84,7 @@ export function keyOf(secret: string): string {
   return createHash('sha256').update(secret).digest('hex')
 }
 
-/** 32 MiB and some 100 ms for each guess. */
+/** The scrypt parameters: each password guess costs 32 MiB and about 100 ms. */
 const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 }
 
 function stretched(text: string, salt: Uint8Array): Promise<Uint8Array> {

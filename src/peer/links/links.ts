@@ -1,6 +1,6 @@
-// Links: URLs that show a file or a folder to people without potluck. Each belongs to the machine that made it, whose gateway
-// serves it. What a link shows is kept here until it ends, whatever happens to pins. One of a name or a folder follows it: what that
-// holds is looked up again and again, and brought here, so that the link works while the others are away.
+// Links are URLs that show a file or folder to people without potluck. Each belongs to the machine that created it,
+// whose gateway serves it. That machine keeps the content until the link ends, independently of pins. A link to a name
+// or folder is resolved and fetched periodically, so that it stays current and works while other machines are offline.
 
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
@@ -13,54 +13,54 @@ import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { Store } from '../../content/store/open.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import type { Reason } from '../../core/roots.ts'
-import { times } from '../../core/times.ts'
 import { lastDateMs } from '../../core/units.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
-import { NodeError } from '../home/errors.ts'
-import type { Pins } from '../../content/pins/pins.ts'
 import { folderIdOf } from '../../network/rights/statement.ts'
-import type { Store } from '../../content/store/open.ts'
+import { NodeError } from '../home/errors.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading, Resolved } from '../operations/reading.ts'
-import { hashed, KeptLinks, keyOf, type Link } from './link-table.ts'
-import type { Base, Opening } from './reachability.ts'
+import { linkTimes } from './limits.ts'
+import { hashed, keyOf, type Link, LinkTable } from './link-table.ts'
+import type { Base, LinkReachability } from './reachability.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
 
 export interface LinksDeps extends ReceivingDeps {
   store: Pick<Store, 'table' | 'pins'>
   reading: Pick<Reading, 'run'>
   operations: Operations
-  /** Who can open the links of this machine. */
-  opening: Opening
-  /** Knows what people call their pins, while it is online. */
+  /** Determines the base URL of links, and who can reach it. */
+  opening: LinkReachability
+  /** While the peer is online, provides the labels of pins and the proof of elapsed time. */
   peer: { readonly online: { components: { pins: Pick<Pins, 'status' | 'passed'> } } | undefined }
   clock: Clock
   random: Random
 }
 
-/** 128 bits, as letters and digits that no program cuts off a URL. */
+/** 128 bits. They are written in base32, because some programs cut punctuation off the end of a URL. */
 const secretBytes = 16
 
 export class Links extends WakeableWorker implements PeerLinks {
   readonly name = 'links'
   readonly #deps: LinksDeps
-  readonly #kept: KeptLinks
+  readonly #kept: LinkTable
   readonly #receiving: Receiving
-  /** For each link that somebody looks at, what ends that. */
+  /** The abort controllers of the requests in progress, by the link's secret. */
   readonly #open = new Map<string, Set<AbortController>>()
-  /** What names and folders held a moment ago. */
+  /** Recently resolved CIDs of links that follow a name or folder, by secret. */
   readonly #fresh = new Lru<string, { cid: CID; untilMs: number }>(limits.linksMax)
-  /** Secrets of links that are being ended: the disk may still have them. */
+  /** The secrets of links that are being removed, and may still be in the table. */
   readonly #ending = new Set<string>()
 
   constructor(deps: LinksDeps) {
     super()
     this.#deps = deps
-    this.#kept = new KeptLinks(deps.store.table('links'))
+    this.#kept = new LinkTable(deps.store.table('links'))
     this.#receiving = new Receiving(deps, { find: (secret) => this.find(secret), put: (link) => this.#kept.put(link) })
   }
 
@@ -84,7 +84,7 @@ export class Links extends WakeableWorker implements PeerLinks {
           'REQUEST_INVALID',
           `there are ${limits.linksMax} links already; 'potluck link rm' ends some`,
         )
-      // Where they would lead to nothing, none is made.
+      // This throws if there is no gateway, before a link is created that nobody could open.
       const base = await opening.base({ signal })
       const secret = base32.baseEncode(random.bytes(secretBytes))
       const link = {
@@ -106,7 +106,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       }
       try {
         const made = await this.#bring(link, { ...options, signal }, async ({ isPinned, isPrivate, ...shown }) => {
-          // Asking for a pin's label would tell the members the CID.
+          // Skip the label for private content: looking it up would reveal the CID to other members.
           const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
           return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
         })
@@ -147,7 +147,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       return { urls: found.map(({ secret }) => urlOf(url, secret)) }
     })
 
-  /** What the gateway answers to whoever tries whether links open there. */
+  /** The gateway's response to a reachability probe. */
   answer(question: string): string {
     return this.#deps.opening.answer(question)
   }
@@ -158,7 +158,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     return link && !this.#ending.has(secret) && !this.#hasEnded(link) ? link : undefined
   }
 
-  /** Does some work for somebody who looks at a link. Its signal aborts when the link ends, too. */
+  /** Runs `work` for a visitor of a link, with a signal that also aborts when the link expires or is removed. */
   async whileOpen<T>(
     { secret, expiresMs }: Link,
     { signal }: Abortable,
@@ -187,7 +187,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     )
   }
 
-  /** What a link shows now; if that cannot be found out, what it showed last. */
+  /** The link's current CID, or the last known one if resolving fails. Throws if the target no longer exists. */
   async shownBy(link: Link, options: Abortable): Promise<CID> {
     if (!link.follows) return link.shown!
     const { reading, clock } = this.#deps
@@ -204,7 +204,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         if (isGone(error)) throw error
         return link.shown!
       })
-    this.#fresh.set(link.secret, { cid, untilMs: nowMs + times.linkFreshMs })
+    this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs })
     return cid
   }
 
@@ -212,14 +212,15 @@ export class Links extends WakeableWorker implements PeerLinks {
     return `${this.#kept.all().length} links`
   }
 
-  /** Lets go of what has ended, and brings what names and folders hold by now. */
+  /** Deletes expired links, and fetches the current content of links that follow a name or folder. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     for (const { secret } of this.#kept.all()) {
       // It may have been removed since this step began.
       const link = this.#kept.get(secret)
       if (!link) continue
-      // A wrong clock closes a link, but only proven time deletes it: its content may be stored nowhere else.
+      // The local clock may be wrong, so it only disables a link. Deleting needs proof that the time has passed,
+      // because the content may be stored nowhere else.
       const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
       const provenMs =
         (this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity) + periodMs
@@ -227,17 +228,17 @@ export class Links extends WakeableWorker implements PeerLinks {
       else if (link.follows && !this.#hasEnded(link)) await this.#follow(link, signal)
     }
     const ends = this.#active().flatMap(({ expiresMs }) => expiresMs ?? [])
-    const nextMs = Math.min(...ends.map((endMs) => endMs - clock.nowMs()), times.linksFollowEveryMs)
+    const nextMs = Math.min(...ends.map((endMs) => endMs - clock.nowMs()), linkTimes.followEveryMs)
     return { next: 'later', delayMs: Math.max(nextMs, 0) }
   }
 
-  /** What cannot be had now, such as while others are away, is shown as it was. */
+  /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
     const following = this.#bring(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
     await following.catch(() => signal.throwIfAborted())
   }
 
-  /** Brings all that a REF means now, and stores its root together with the link that `linkFor` makes of it. */
+  /** Fetches the REF's current content, and stores its root together with the link that `linkFor` returns. */
   #bring(
     before: Pick<Link, 'secret' | 'ref'> & Partial<Pick<Link, 'shown'>>,
     options: LongOptions,
@@ -253,31 +254,35 @@ export class Links extends WakeableWorker implements PeerLinks {
           `'${ref}' is neither a file nor a folder, and people could not look at it`,
         )
       const { pins } = resolved.space?.store ?? store
-      const isKept = cid.equals(shown) && cid.equals(pins.kept(keptAs(before)))
+      const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
       if (!isKept) await content.bring(cid, { signal })
       const [isPinned, isPrivate] = [resolved.isPinned === true, resolved.space !== undefined]
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
       // A link that was removed meanwhile must not come back.
       if (!isKept && (!shown || this.find(secret)))
-        await pins.keep(keptAs(link), cid, { rows: this.#kept.storing(link) })
+        await pins.keep(rootNameOf(link), cid, { rows: this.#kept.storing(link) })
       return link
     })
   }
 
-  /** A link follows its folder through a conversion, but never to another private folder of that name. Throws REF_NOT_FOUND. */
+  /**
+   * Throws REF_NOT_FOUND if the link's REF now resolves into an unrelated private folder with the same name. The link
+   * keeps working if its own folder was converted to a private one.
+   */
   async #requireSameFolder(secret: string, { space }: Resolved, signal: AbortSignal | undefined): Promise<void> {
     const link = this.#kept.get(secret)
-    if (!space || !link?.shown || space.store.hide(link.shown).equals(this.#deps.store.pins.kept(keptAs(link)))) return
+    if (!space || !link?.shown || space.store.hide(link.shown).equals(this.#deps.store.pins.kept(rootNameOf(link))))
+      return
     const folders = this.#deps.needFolders()
     const { keys, ledger } = folders.private.deps
-    // A name that holds a private CID was set on purpose.
+    // Allow a REF that does not name the folder: it is a name that a user pointed at a private CID on purpose.
     if (!`/${link.ref.normalize('NFC')}/`.includes(`/${keys.nameOf(space.id)}/`)) return
     const isOlder = ledger.all().some((one) => folderIdOf(one) === space.id && link.madeMs <= one.atMs)
     if (isOlder && (await folders.convertedNames({ signal })).has(space.id)) return
     throw new NodeError('REF_NOT_FOUND', 'the folder of this link is gone')
   }
 
-  /** What people call content that is pinned; empty if nobody has said. */
+  /** The label of the pin with this CID; empty if there is none. */
   async #labelOf(cid: CID, options: Abortable): Promise<string> {
     const status = await this.#deps.peer.online?.components.pins.status(cid, options).catch(() => undefined)
     return status?.label ?? ''
@@ -286,7 +291,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   async #end(link: Pick<Link, 'secret'>, reason: Reason = { kind: 'withdrawn' }): Promise<void> {
     this.#ending.add(link.secret)
     try {
-      await this.#deps.store.pins.release([keptAs(link)], reason, this.#kept.removal(link))
+      await this.#deps.store.pins.release([rootNameOf(link)], reason, this.#kept.removal(link))
     } finally {
       this.#ending.delete(link.secret)
     }
@@ -298,7 +303,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     return this.#kept.all().filter((link) => !this.#hasEnded(link))
   }
 
-  /** Or a release before 0.4.0 never finished it. */
+  /** True if the link has expired, or if a release before 0.4.0 never finished creating it. */
   #hasEnded({ expiresMs, shown, inbox }: Link, nowMs = this.#deps.clock.nowMs()): boolean {
     return (shown ?? inbox) === undefined || (expiresMs !== undefined && expiresMs <= nowMs)
   }
@@ -327,17 +332,17 @@ function urlOf(base: string, secret: string): string {
   return `${base}/link/${secret}`
 }
 
-/** What the store calls the root that a link needs. */
-function keptAs({ secret }: Pick<Link, 'secret'>): string {
+/** The name of the store root that protects a link's content from garbage collection. */
+function rootNameOf({ secret }: Pick<Link, 'secret'>): string {
   return `link/${keyOf(secret)}`
 }
 
-/** There is an answer, and it is that there is nothing. */
+/** True if the lookup established that the target does not exist, as opposed to failing. */
 function isGone(error: unknown): boolean {
   return ['REF_NOT_FOUND', 'PATH_NOT_FOUND'].includes(codeOf(error) ?? '')
 }
 
-/** A REF that says itself which content it means. */
+/** Parses a REF that contains a CID. Undefined for a REF that needs a lookup, such as a name. */
 function contentIn(ref: string): Ref | undefined {
   try {
     return parseRef(normalizeRef(ref))

@@ -1,36 +1,36 @@
-// Where the links of this machine might open, and what those who tried it say of that. Pure.
+// Lists the candidate base URLs for this machine's links, and chooses one from the results of probing them. Pure.
 import { isIP } from 'node:net'
 import type { LinkInfo } from '../../api/links.ts'
 import { isLocalIp } from '../../network/p2p/ip.ts'
 
-/** What links begin with there, and who could open them if nothing stands in the way. */
+/** A candidate base URL, and who could reach it if no firewall interferes. */
 export interface Place {
   /** `http://192.168.1.7:8101` */
   url: string
   for: LinkInfo['opens']
-  /** The address is this machine's own: that it opens here says nothing of firewalls. */
+  /** The address is this machine's own, so a successful local probe says nothing about firewalls. */
   isOwn: boolean
 }
 
 export interface Surroundings {
   /** Where the gateway listens: `http://0.0.0.0:8101`. */
   gateway: string
-  /** What links begin with where a web server stands before the gateway; else empty. */
+  /** The base URL of links if the gateway is behind a reverse proxy; otherwise empty. */
   publicUrl: string
   /** Where links are served to the home network, if they are. */
   home?: string | undefined
   /** IP addresses of this machine. */
   own: string[]
-  /** IP addresses at which others reach it, also by way of a router. */
+  /** IP addresses at which others reach this machine, including through a router. */
   told: string[]
 }
 
-/** Somebody has tried to open a link at a place. */
-export interface Try {
+/** The result of one machine's probe of one candidate URL. */
+export interface ProbeResult {
   place: Place
-  /** What people call the machine; undefined for this one. */
+  /** The name of the probing machine; undefined for this one. */
   by: string | undefined
-  /** It is in another network. */
+  /** The probing machine is in another network. */
   isOutside: boolean
   opened: boolean
 }
@@ -46,11 +46,11 @@ export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
   if (home === undefined) return usual
   const own = surroundings.own.filter(isLocalIp).toSorted((a, b) => unlikelinessOf(a) - unlikelinessOf(b))
   const atHome = gatewayPlaces({ gateway: home, publicUrl: '', own, told: [] }).filter((place) => place.for === 'home')
-  // Of places that are equally good, the first is chosen.
+  // The order matters: among equally good candidates, the first is chosen.
   return usual[0]!.for === 'machine' ? [...atHome, ...usual] : [...usual, ...atHome]
 }
 
-/** Routers give out 192.168 and 10; the other private ranges are mostly those of containers and VPNs. */
+/** Ranks likely home addresses first. Routers assign 192.168 and 10; other ranges are mostly containers and VPNs. */
 function unlikelinessOf(ip: string): number {
   return ip.startsWith('192.168.') ? 0 : ip.startsWith('10.') ? 1 : 2
 }
@@ -88,8 +88,12 @@ const howToOpen =
 
 const noHomeAddress = `links.home is set, but does not answer at an address of a home network; ${ways}`
 
-/** The place that most people can open, by what was tried. */
-export function verdictOf(places: readonly Place[], tries: readonly Try[], { isHomeOpen = false } = {}): Verdict {
+/** Chooses the URL that the most people can reach, according to the probes. */
+export function verdictOf(
+  places: readonly Place[],
+  tries: readonly ProbeResult[],
+  { isHomeOpen = false } = {},
+): Verdict {
   const found = places.map((place) =>
     verdictAt(
       place,
@@ -109,7 +113,7 @@ export function verdictOf(places: readonly Place[], tries: readonly Try[], { isH
   return { url: best.url, opens: best.opens, note }
 }
 
-function verdictAt(place: Place, tries: readonly Try[]): (Verdict & { proofs: number }) | undefined {
+function verdictAt(place: Place, tries: readonly ProbeResult[]): (Verdict & { proofs: number }) | undefined {
   const opened = tries.filter((one) => one.opened)
   if (opened.length === 0) return undefined
   const { url } = place
@@ -123,7 +127,7 @@ function verdictAt(place: Place, tries: readonly Try[]): (Verdict & { proofs: nu
       note: howToOpen,
     }
   const outside = others.find(({ isOutside }) => isOutside)
-  // Through a router or a web server: what comes back came from outside.
+  // If the address is not this machine's own, even a local probe came in through a router or reverse proxy.
   const isPublic = place.for === 'everybody' && (outside !== undefined || !place.isOwn)
   if (isPublic)
     return {

@@ -1,13 +1,13 @@
-// The links of this machine that show plain content or receive it, without their secrets.
-// An admin reads them before it makes a folder private.
+// Lists this machine's links that serve or receive unencrypted content, without the secret part of their URLs.
+// An admin requests this list before it makes a folder private.
 import type { Clock } from '../../base/clock.ts'
-import type { PlainLink } from '../node/link-lists.ts'
-import { isPrivateId } from '../../network/rights/statement.ts'
 import type { Store } from '../../content/store/open.ts'
-import { KeptLinks } from './link-table.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import type { PlainLink } from '../node/link-lists.ts'
+import { LinkTable } from './link-table.ts'
 
 export function plainLinks({ store, clock }: { store: Store; clock: Clock }): PlainLink[] {
-  return new KeptLinks(store.table('links'))
+  return new LinkTable(store.table('links'))
     .all()
     .filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > clock.nowMs())
     .flatMap(({ ref, shown, inbox }): PlainLink[] => {

@@ -1,5 +1,5 @@
-// Who can open the links of this machine: itself alone, the network that it is in, or everybody. That depends on where the gateway listens
-// and on what stands between it and the others, so it is tried: here, and by members, which are asked to open an address.
+// Determines who can open this machine's links: only this machine, its local network, or everybody. That depends on the
+// gateway's address and on firewalls and routers, so this machine and some members probe each candidate address.
 import { base32 } from 'multiformats/bases/base32'
 import type { LinkInfo } from '../../api/links.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -8,34 +8,34 @@ import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Connected } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
+import { isLocalIp, machineInterfaces } from '../../network/p2p/ip.ts'
 import { requireSeparateOrigins } from '../home/config-web.ts'
 import { NodeError } from '../home/errors.ts'
-import { isLocalIp, machineInterfaces } from '../../network/p2p/ip.ts'
-import type { Belonging } from '../node/online-lifecycle.ts'
-import { answers, answerTo, opens, questions } from '../node/link-tries.ts'
+import { answers, answerTo, questions, respondsWith } from '../node/link-tries.ts'
 import { fetchLate } from '../node/online.ts'
+import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { HomeListener } from './home-listener.ts'
-import { type Place, placesOf, type Surroundings, type Try, verdictOf } from './places.ts'
+import { linkLimits, linkTimes } from './limits.ts'
+import { type Place, type ProbeResult, placesOf, type Surroundings, verdictOf } from './places.ts'
 
-/** What links begin with, and who can open them. */
+/** The base URL of links, and who can open them. */
 export interface Base extends Pick<LinkInfo, 'opens' | 'note'> {
   /** `http://192.168.1.7:8101` */
   url: string
 }
 
-/** What is known of others while this peer is online. */
+/** Access to the other members while this peer is online. */
 export interface Others {
   calls: Pick<Calls, 'call'>
-  /** Connected members, with the addresses that they come from. */
+  /** Connected members, with their remote addresses. */
   connected: Pick<Connected, 'peer' | 'remote' | 'relayed'>[]
   /** Multiaddrs at which others reach this machine. */
   addresses: string[]
   nameOf(peer: PeerId): string
 }
 
-export interface OpeningDeps {
-  /** What links begin with where a web server stands before the gateway; else empty. */
+export interface LinkReachabilityDeps {
+  /** The base URL of links if the gateway is behind a reverse proxy; otherwise empty. */
   publicUrl: () => string
   /** Undefined while this peer is offline. */
   others: () => Others | undefined
@@ -48,30 +48,30 @@ export interface OpeningDeps {
 
 const ipIn = (multiaddr: string) => /^\/ip[46]\/([^/]+)/.exec(multiaddr)?.[1]
 
-export class Opening {
+export class LinkReachability {
   readonly home = new HomeListener()
-  readonly #deps: OpeningDeps
+  readonly #deps: LinkReachabilityDeps
   readonly #key: Uint8Array
   #gateway: string | undefined
   #last: { base: Promise<Base>; publicUrl: string; home: string | undefined; untilMs: number } | undefined
 
-  constructor(deps: OpeningDeps) {
+  constructor(deps: LinkReachabilityDeps) {
     this.#deps = deps
     this.#key = deps.random.bytes(32)
   }
 
-  /** The gateway listens at this address. */
+  /** Records the address at which the gateway listens. */
   servedAt(address: string): void {
     this.#gateway = address
     this.#last = undefined
   }
 
-  /** What the gateway answers to whoever tries an address. */
+  /** The gateway's response to a probe, which shows that the probed address leads to this peer. */
   answer(question: string): string {
     return answerTo(question, this.#key)
   }
 
-  /** Believed for a while, once tried. Throws API_FAILED without a gateway. */
+  /** Probes the addresses, and caches the result for `linkTimes.triedMs`. Throws API_FAILED without a gateway. */
   async base({ signal }: Abortable = {}): Promise<Base> {
     signal?.throwIfAborted()
     const { clock } = this.#deps
@@ -85,9 +85,9 @@ export class Opening {
     const nowMs = clock.monotonicMs()
     const [last, home] = [this.#last, this.home.address]
     if (last?.publicUrl === publicUrl && last.home === home && last.untilMs > nowMs) return await last.base
-    // It ends in seconds, and others may wait for the same.
+    // The probe ignores the signal: it takes only seconds, and other callers may share its result.
     const base = this.#try({ gateway, publicUrl, home })
-    this.#last = { base, publicUrl, home, untilMs: nowMs + times.linkTriedMs }
+    this.#last = { base, publicUrl, home, untilMs: nowMs + linkTimes.triedMs }
     return await base
   }
 
@@ -99,10 +99,10 @@ export class Opening {
     const places = placesOf({ ...served, own: own(), told }).slice(0, limits.linkPlacesMax)
     const question = base32.baseEncode(random.bytes(16))
     const urls = places.map(({ url }) => `${url}/link/try/${question}`)
-    const members = places.every((place) => place.for === 'machine') ? [] : chosen(others?.connected ?? [])
+    const members = places.every((place) => place.for === 'machine') ? [] : chooseProbers(others?.connected ?? [])
     const tries = await Promise.all([
       ...places.map(async (place, at) => {
-        const opened = await opens(this.#deps, urls[at]!, this.answer(question))
+        const opened = await respondsWith(this.#deps, urls[at]!, this.answer(question))
         return [{ place, by: undefined, isOutside: false, opened }]
       }),
       ...members.map((member) => this.#ask(others!, member, places, { urls, answer: this.answer(question) })),
@@ -110,16 +110,16 @@ export class Opening {
     return verdictOf(places, tries.flat(), { isHomeOpen: served.home !== undefined })
   }
 
-  /** One that does not answer, or is of an older release, says nothing. */
+  /** Asks a member to probe the URLs. Returns no results if it does not answer or runs an older release. */
   async #ask(
     { calls, nameOf }: Others,
     { peer, remote, relayed }: Others['connected'][number],
     places: Place[],
     question: { urls: string[]; answer: string },
-  ): Promise<Try[]> {
+  ): Promise<ProbeResult[]> {
     const ask = (signal: AbortSignal) => calls.call(peer, questions.encode(question), { signal })
     try {
-      const given = answers.decode(await withDeadline(this.#deps.clock, times.linkAskMs, 'asking a member', ask))
+      const given = answers.decode(await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask))
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
       const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
       // A member in another network cannot reach a home address, whatever the firewall does.
@@ -130,11 +130,11 @@ export class Opening {
   }
 }
 
-/** How a peer of this machine finds out who can open its links. */
-export function openingOf(
-  { clock, random }: Pick<OpeningDeps, 'clock' | 'random'>,
-  peer: Pick<Belonging, 'online' | 'config' | 'onSetting'>,
-): Opening {
+/** Creates the `LinkReachability` of a peer, and subscribes it to the settings for links. */
+export function linkReachabilityOf(
+  { clock, random }: Pick<LinkReachabilityDeps, 'clock' | 'random'>,
+  peer: Pick<OnlineLifecycle, 'online' | 'config' | 'onSetting'>,
+): LinkReachability {
   const others = () => {
     const now = peer.online
     if (!now) return undefined
@@ -149,16 +149,16 @@ export function openingOf(
   }
   const own = () => machineInterfaces().map((network) => network.replace(/\/\d+$/, ''))
   const publicUrl = () => peer.config['links.url']
-  const opening = new Opening({ publicUrl, others, own, fetch: fetchLate, clock, random })
+  const opening = new LinkReachability({ publicUrl, others, own, fetch: fetchLate, clock, random })
   peer.onSetting('links.home', (config) => opening.home.apply(config['links.home']))
   peer.onSetting('links.url', requireSeparateOrigins)
   peer.onSetting('page.origins', requireSeparateOrigins)
   return opening
 }
 
-/** Some that are near and some that are not. */
-function chosen(connected: Others['connected']): Others['connected'] {
+/** Chooses the members that probe: some in the local network and some outside it. */
+function chooseProbers(connected: Others['connected']): Others['connected'] {
   const isNear = ({ remote, relayed }: Others['connected'][number]) => !relayed && isLocalIp(ipIn(remote) ?? '')
-  const most = limits.linkAskedMax / 2
+  const most = linkLimits.askedMax / 2
   return [connected.filter(isNear), connected.filter((one) => !isNear(one))].flatMap((some) => some.slice(0, most))
 }

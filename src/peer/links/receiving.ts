@@ -1,34 +1,34 @@
-// Files that strangers send to an upload link: the limits, and their way into the folder. Nothing is replaced, and no result
-// depends on what the directory holds, so a sender learns nothing about it.
+// Receives files through an upload link: enforces its limits and adds each file to the folder. No existing file is
+// replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
-import { limits } from '../../core/limits.ts'
-import { givenSize } from '../../core/units.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { foldedName } from '../../content/files/write/names.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { isName } from '../../content/records/names.ts'
+import { limits } from '../../core/limits.ts'
+import { givenSize } from '../../core/units.ts'
 import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { modeAfter } from '../../folders/map/attributes.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
-import { isName } from '../../content/records/names.ts'
 import { newPath, pathOf, writable } from '../operations/folders/files.ts'
-import { Listings } from '../operations/folders/listings.ts'
+import { ListingCache } from '../operations/folders/listings.ts'
 import { placeArrival } from '../operations/folders/naming.ts'
 import { Targets } from '../operations/folders/targets.ts'
 import type { Inbox, Link } from './link-table.ts'
 
 export const inboxLimits = {
-  /** Unless the user says otherwise: the photos of a party, for as long as people take to send them. */
+  /** The default size limit and lifetime: enough for the photos of a party, and for people to send them. */
   defaultBytes: 1e9,
   defaultMs: 7 * 86_400_000,
-  /** Empty files cost no bytes, but each is an entry on every machine. */
+  /** Files per link. Empty files use none of the size limit, but each is a folder entry on every machine. */
   filesMax: 10_000,
   /** Uploads to one link at a time; a browser sends one. */
   atATimeMax: 8,
@@ -53,16 +53,16 @@ interface LinkRows {
 export interface SentFile {
   name: string
   content: AsyncIterable<Uint8Array>
-  /** As the sender has announced it. */
+  /** The size that the sender has declared. */
   sizeBytes?: number | undefined
 }
 
 export class Receiving {
   readonly #deps: ReceivingDeps
   readonly #links: LinkRows
-  readonly #listings = new Listings()
+  readonly #listings = new ListingCache()
   readonly #counting = new Turns()
-  /** By the link's secret: what is being sent, and is not in its count yet. */
+  /** The uploads in progress, by the link's secret. They are not yet included in the link's stored totals. */
   readonly #underWay = new Map<string, Set<{ bytes: number }>>()
 
   constructor(deps: ReceivingDeps, links: LinkRows) {
@@ -75,7 +75,7 @@ export class Receiving {
     if (!Number.isSafeInteger(maxBytes) || maxBytes < 1)
       throw new NodeError('REQUEST_INVALID', 'the size limit of an upload link must be at least one byte')
     const parts = pathOf(ref)
-    // The names of folders may have slashes, and the longest counts.
+    // Folder names may contain slashes, so the longest prefix that names a folder wins.
     for (let length = parts.length; length > 0; length--) {
       const [name, path] = [parts.slice(0, length).join('/'), parts.slice(length)]
       const folder = isName(name) ? await this.#folderNamed(name, signal) : undefined
@@ -88,7 +88,7 @@ export class Receiving {
     throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; 'potluck folder ls' shows them`)
   }
 
-  /** Of all folders that could take files. Undefined if the members cannot be asked. */
+  /** The IDs of all folders that could receive files. Undefined if the members cannot be asked. */
   async folderIds(signal: AbortSignal): Promise<Set<string> | undefined> {
     try {
       const folders = this.#deps.needFolders()
@@ -100,7 +100,7 @@ export class Receiving {
     }
   }
 
-  /** Resolves with its size once the file is durable in the folder. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
+  /** Returns the file's size once it is durable. Throws LINK_FULL, LINK_ENDED, NAME_INVALID and UPLOADS_FULL. */
   async receive(secret: string, file: SentFile, signal: AbortSignal): Promise<number> {
     requireHarmless(file.name)
     const all = this.#underWay.get(secret) ?? new Set()
@@ -129,7 +129,7 @@ export class Receiving {
     const content = this.#counted(secret, file.content, own)
     const { cid, dagBytes, sizeBytes } = await addStream({ writer }, content, { profile: defaultProfile, signal })
     await writer.flush({ signal })
-    // Counted first, so that a crash never lets more in.
+    // Update the totals before adding the file, so that a crash cannot let uploads exceed the limits.
     await this.#counting.run(async () => {
       const { bytes, files } = this.#requireWithinLimits(secret)
       const link = this.#links.find(secret)!
@@ -164,7 +164,7 @@ export class Receiving {
     }
   }
 
-  /** With everything that is under way. */
+  /** Checks the link's limits, counting the uploads in progress too. */
   #requireWithinLimits(secret: string): Inbox {
     const inbox = this.#links.find(secret)?.inbox
     if (!inbox) throw ended()
@@ -195,7 +195,7 @@ function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFold
   return folder
 }
 
-/** Refuses names that hide a file, disguise it, or give it a meaning for the files beside it. Pure. Throws NAME_INVALID. */
+/** Throws NAME_INVALID for a name that hides or disguises a file, or affects other files, as a journal does. */
 export function requireHarmless(name: string): void {
   const folded = foldedName(name)
   const problems: [boolean, string][] = [

@@ -1,16 +1,16 @@
-// The blocks of one mounted folder: from this machine, or fetched into the cache. A fetch fails after some seconds without a byte, or
-// later if a holder only pauses.
+// Supplies the blocks of one mounted folder from the local store, or fetches them into the cache. A fetch fails after
+// some seconds without data, but waits longer if a holder was connected and may only have paused.
 // All files share one session, so that on a slow link a block that waits behind others does not count as stalled.
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
-import { ExchangeError } from '../../network/exchange/errors.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { readLimits } from '../../interfaces/mount/read-limits.ts'
+import { ExchangeError } from '../../network/exchange/errors.ts'
 
-/** A fetch of one block. */
+/** A fetch of one block. `quietTicks` counts ticks without data; `isPatient` selects the longer timeout. */
 export interface Wait {
   quietTicks: number
   isPatient: boolean
@@ -19,7 +19,7 @@ export interface Wait {
 
 export interface Request {
   signal: AbortSignal
-  /** Its fetches that are under way. */
+  /** The block fetches in progress for this request. */
   waits: Set<Wait>
 }
 
@@ -32,9 +32,9 @@ export interface Patience {
   beforeSleep(onSleep: () => void): () => void
 }
 
-interface Line {
+interface ActiveSession {
   session: FetchSession
-  /** Also ends the search for a private block's name. */
+  /** Aborted when the session closes, which also stops any lookup of a private block's sealed CID. */
   ended: AbortController
   waits: Set<Wait>
 }
@@ -43,11 +43,11 @@ export class BlockSource implements AsyncDisposable {
   readonly #folder: Pick<OpenFolder, 'store' | 'session'>
   readonly #clock: Clock
   readonly #lease: Lease
-  /** Only records which blocks are read. */
+  /** Writes no blocks. It is only used to mark blocks as recently read. */
   readonly #writer: BlockWriter
   readonly #waits = new Set<Wait>()
   readonly #closing = new Set<Promise<unknown>>()
-  #shared: Line | undefined
+  #shared: ActiveSession | undefined
   #quietTicks = 0
   #idleTicks = 0
   #cancelTick: (() => void) | undefined
@@ -64,7 +64,7 @@ export class BlockSource implements AsyncDisposable {
     this.#writer = folder.store.writer(this.#lease)
   }
 
-  /** Without a request: whether all fetches are stalled. */
+  /** Whether one of the request's fetches is stalled. Without a request, whether all fetches are. */
   isStalled(request?: Request): boolean {
     const ticks = request ? Array.from(request.waits, ({ quietTicks }) => quietTicks) : [0]
     return ticks.some((own) => Math.max(own, this.#quietTicks) >= readLimits.stalledTicks)
@@ -84,18 +84,18 @@ export class BlockSource implements AsyncDisposable {
     return this.use(cid, request, (block) => block.lasting())
   }
 
-  /** The memory of a leaf is used again when `work` returns. */
+  /** Calls `work` with the block. `work` must not keep a leaf's bytes, because their buffer is reused afterwards. */
   async use<T>(cid: CID, request: Request, work: (block: Block) => T): Promise<T> {
     this.touch(cid)
     const here = await this.#stored(cid, request)
     try {
       return here ? work(here) : await this.#wait(cid, request, work)
     } finally {
-      here?.memory?.letGo()
+      here?.memory?.release()
     }
   }
 
-  /** Undefined if it has to be fetched. Throws TIMED_OUT. */
+  /** Reads a block from the local store. Undefined if it is missing or unreadable. Throws TIMED_OUT. */
   async #stored(cid: CID, { signal }: Request): Promise<Block | undefined> {
     const { readable = this.#folder.store } = this.#folder.store
     if (!readable.has(cid)) return undefined
@@ -103,7 +103,7 @@ export class BlockSource implements AsyncDisposable {
     try {
       return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
     } catch (error) {
-      void reading.then((late) => late?.memory?.letGo())
+      void reading.then((late) => late?.memory?.release())
       throw error
     }
   }
@@ -122,7 +122,8 @@ export class BlockSource implements AsyncDisposable {
       return await this.#fetch(this.#shared, cid, wait, work)
     } catch {
       controller.signal.throwIfAborted()
-      // Those who were asked lack it. In a session of its own, the bytes of other files cannot keep it waiting.
+      // The peers of the shared session lack the block. Retry in a separate session, where progress on other files
+      // cannot postpone the timeout.
       return await this.#fetchAlone(cid, wait, work)
     } finally {
       detach()
@@ -132,7 +133,10 @@ export class BlockSource implements AsyncDisposable {
     }
   }
 
-  /** A session gives up on a silent holder sooner than a patient read does. One that all holders answer in time is final. */
+  /**
+   * Fetches in a separate session. A session gives up on an unresponsive holder sooner than a patient read should, so a
+   * stalled fetch is retried. A prompt failure is final, since all holders have answered.
+   */
   async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     for (;;)
       try {
@@ -143,7 +147,7 @@ export class BlockSource implements AsyncDisposable {
       }
   }
 
-  /** The caller has ended its requests. */
+  /** The caller must have ended its requests. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
     this.#cancelTick?.()
@@ -153,7 +157,7 @@ export class BlockSource implements AsyncDisposable {
     this.#lease[Symbol.dispose]()
   }
 
-  #open(cid: CID): Line {
+  #open(cid: CID): ActiveSession {
     const waits = new Set<Wait>()
     const onMoving = (): void => {
       this.#quietTicks = 0
@@ -163,23 +167,23 @@ export class BlockSource implements AsyncDisposable {
     return { waits, ended, session: this.#folder.session(cid, this.#lease, { onMoving, signal: ended.signal }) }
   }
 
-  async #fetch<T>(line: Line, cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
+  async #fetch<T>(active: ActiveSession, cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     const { signal } = wait.controller
     let found: T | undefined
     const keep = async (block: Block): Promise<void> => {
       found = work(block)
     }
-    line.waits.add(wait)
+    active.waits.add(wait)
     try {
-      await abortable(line.session.use!(cid, keep, { signal, skipsLacking: line === this.#shared }), signal)
+      await abortable(active.session.use!(cid, keep, { signal, skipsLacking: active === this.#shared }), signal)
       return found!
     } catch (error) {
-      // A new session asks again those that this one has given up on.
-      if (this.#shared === line) this.#shared = undefined
+      // Drop the failed session, so that a new one retries the peers that it has given up on.
+      if (this.#shared === active) this.#shared = undefined
       throw error
     } finally {
-      line.waits.delete(wait)
-      if (this.#shared !== line && line.waits.size === 0) this.#close(line)
+      active.waits.delete(wait)
+      if (this.#shared !== active && active.waits.size === 0) this.#close(active)
     }
   }
 
@@ -210,7 +214,7 @@ export class BlockSource implements AsyncDisposable {
     this.#finish(this.#writer.flush())
   }
 
-  #close({ session, ended }: Line): void {
+  #close({ session, ended }: ActiveSession): void {
     this.#finish(session[Symbol.asyncDispose]())
     ended.abort()
   }

@@ -1,11 +1,12 @@
-// One process of a mount, as its peer sees it: it is answered from the folder, and ends when its socket closes.
+// The peer's handle on the child process of a mount. It answers the child's calls from the folder. The child exits when
+// its socket closes.
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Channel } from '../../interfaces/mount/channel.ts'
 import type { MountCalls } from '../../interfaces/mount/protocol.ts'
+import { mountTimes } from './limits.ts'
 import { MountedFolder, type MountedFolderDeps, type MountedFolderOptions } from './mounted-folder.ts'
 import { spawnMountProcess } from './spawn.ts'
-import { mountTimes } from './limits.ts'
 
 type Duplex = ConstructorParameters<typeof Channel>[0]
 
@@ -15,7 +16,7 @@ export class MountChild {
   /** Resolves once the process can no longer write to the staging directory. */
   readonly ended: Promise<void>
   hasEnded = false
-  /** What it has last written to its standard error, where libfuse gives its reasons. */
+  /** The last line of the child's standard error, where libfuse explains failures. */
   said = ''
   readonly #socket: Duplex
   #untold = 0
@@ -47,13 +48,13 @@ export class MountChild {
     })
   }
 
-  /** Changes that come while one is being told are told as one. */
+  /** Notifies the child that the folder has changed. Changes during a notification are coalesced into one more. */
   async changed(): Promise<void> {
     if (this.#untold++ > 0) return
     while (this.#untold > 0) {
-      const told = this.#untold
+      const sent = this.#untold
       await this.calls.changed().catch(() => {})
-      this.#untold -= told
+      this.#untold -= sent
     }
   }
 

@@ -1,4 +1,5 @@
-// Applies the changes of a mount to a folder. Each replaces only the version that the mount has seen, so that any other becomes a conflict.
+// Applies the changes of a mount to a folder. A change replaces only the version that the mount has seen, so a
+// concurrent edit from elsewhere results in a conflict copy instead of being lost.
 import { CID } from 'multiformats/cid'
 import { conflictName } from '../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
@@ -10,19 +11,19 @@ import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { Item } from '../../folders/types.ts'
 import type { Change } from '../../interfaces/mount/protocol.ts'
 
-/** Returns the tags of what is at the paths now. */
+/** Returns each change's new version tag, or null if its path was deleted or it was saved as a conflict copy. */
 export async function commitChanges(
   { state, options }: OpenFolder,
   changes: readonly Change[],
   signal: AbortSignal,
   nowMs = 0,
 ): Promise<(string | null)[]> {
-  const unseen = changes.flatMap(({ path, isBeside }) => (isBeside ? path : []))
+  const unseen = changes.flatMap(({ path, isBeside: isUnseen }) => (isUnseen ? path : []))
   const taken = await state.nodes.shownAtAll(state.state.top, unseen)
-  const puts = changes.map(({ path, before, now, from, isBeside }): Put => {
+  const puts = changes.map(({ path, before, now, from, isBeside: isUnseen }): Put => {
     const [names, item, other] = [path.split('/'), now && itemOf(now), taken.get(path)?.item]
     if (!item || !other || isSameContent(other, item))
-      return { names, item, copyOfMs: now?.copyOfMs, before: isBeside ? null : before, from }
+      return { names, item, copyOfMs: now?.copyOfMs, before: isUnseen ? null : before, from }
     const copyOfMs = Math.round(nowMs)
     return {
       names: names.with(-1, conflictName(names.at(-1)!, machineOf(options), copyOfMs)),
@@ -31,7 +32,7 @@ export async function commitChanges(
       before: null,
     }
   })
-  // A mount does not show the S3 marker of a directory, which would bring that back.
+  // Delete the S3 marker of a removed directory too. A mount hides the marker, which would recreate the directory.
   const ended = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
   const markers = ended.map(({ path }) => `${path}/${markerName}`)
   for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers))

@@ -1,22 +1,22 @@
-// Reads the content of a mounted folder. A read that takes long gets interim answers and continues meanwhile, by which the mount
-// tells a slow link from silent holders and from a hung peer.
+// Reads the content of a mounted folder. A slow read continues in the background and returns interim answers, which let
+// the mount distinguish a slow connection from unresponsive holders and from a hung peer.
 import { CID } from 'multiformats/cid'
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { BlockReader } from '../../core/ports.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { errno } from '../../interfaces/mount/errno.ts'
 import type { PeerCalls } from '../../interfaces/mount/protocol.ts'
 import { interim, readLimits } from '../../interfaces/mount/read-limits.ts'
-import type { Store } from '../../content/store/open.ts'
 import { BlockSource, type Patience, type Request } from './block-source.ts'
 import { FileRanges } from './file-ranges.ts'
 
 export interface MountContentDeps {
   clock: Clock
   store: Pick<Store, 'cache' | 'gc' | 'garbage'>
-  /** Without it no read waits for a holder that pauses. */
+  /** Decides whether reads wait longer for a holder that has paused. If omitted, they never do. */
   patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
 }
 
@@ -35,7 +35,7 @@ interface Read {
 
 export class MountContent implements AsyncDisposable {
   readonly #deps: MountContentDeps
-  /** By store, which stays the same when a folder is opened with other options. */
+  /** The read state of each folder. Keyed by its store, which stays the same when the folder is reopened. */
   readonly #opened = new Map<OpenFolder['store'], Opened>()
   readonly #reads = new Map<string, Read>()
   #makingRoom: Promise<void> | undefined
@@ -45,12 +45,12 @@ export class MountContent implements AsyncDisposable {
     this.#deps = deps
   }
 
-  /** A block that no reachable machine has fails within seconds. */
+  /** A reader of the folder's blocks that fetches missing ones, with the timeouts of `BlockSource`. */
   reader(folder: OpenFolder, signal: AbortSignal): BlockReader {
     return { get: (cid) => this.#open(folder).source.get(cid, { signal, waits: new Set() }) }
   }
 
-  /** Throws the codes of `interim` while it continues. */
+  /** Throws one of the `interim` codes while the read is in progress. The caller then repeats the call. */
   read(folder: OpenFolder, range: Parameters<PeerCalls['read']>[0], signal: AbortSignal): Promise<Uint8Array> {
     const [{ cid, offset, length }, { source, ranges }] = [range, this.#open(folder)]
     return this.#answer(source, `${cid}/${offset}/${length}`, signal, (request) =>
@@ -69,7 +69,7 @@ export class MountContent implements AsyncDisposable {
     return Buffer.from(target).toString()
   }
 
-  /** Collects own writes that others have proven, and gives up part of the cache if that frees nothing. */
+  /** Garbage-collects local writes whose copies others have proven, and shrinks the cache if that frees too little. */
   makeRoom(signal: AbortSignal): Promise<void> {
     this.#makingRoom ??= this.#collect(signal).finally(() => {
       this.#makingRoom = undefined
@@ -130,7 +130,7 @@ export class MountContent implements AsyncDisposable {
         this.#abandon(key, read)
         throw error
       })
-    // Only one caller may own the bytes.
+    // A concurrent call has taken or abandoned this read. Only one caller may own the bytes, so this one must retry.
     if (this.#reads.get(key) !== read) throw errno(interim.moving)
     if (bytes) {
       this.#reads.delete(key)

@@ -1,10 +1,10 @@
 // Reads ranges of files, and keeps their inner nodes decoded: decoding one costs more than fetching a leaf.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../base/lru.ts'
-import { codecs, keyOfBlock } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { fileOf } from '../../content/files/read/read.ts'
+import { codecs, keyOfBlock } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import { readLimits } from '../../interfaces/mount/read-limits.ts'
 import type { BlockSource, Request } from './block-source.ts'
 
@@ -13,7 +13,7 @@ type FileNode = ReturnType<typeof fileOf>
 interface Piece {
   cid: CID
   offset: number
-  /** What its parent claims. */
+  /** The size that the parent node records for this piece. */
   sizeBytes?: number
   depth: number
 }

@@ -1,14 +1,15 @@
-// Finds the folder of a mount by its ID, which follows a rename, a merge and a conversion but never leads to a namesake.
+// Finds the folder of a mount by its ID. The ID follows a rename, a merge and a conversion to a private folder, and
+// never leads to another folder with the same name.
 
 import { type Clock, sleep } from '../../base/clock.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
-import { typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import type { Online } from '../node/online.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { typedIdOf } from '../../folders/registry/namesakes.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { MountRow } from './rows.ts'
+import type { Online } from '../node/online.ts'
 import { mountTimes } from './limits.ts'
+import type { MountRow } from './rows.ts'
 
 export interface FindFolderDeps {
   clock: Clock
@@ -32,7 +33,7 @@ export async function awaitFolder(deps: FindFolderDeps, row: MountRow, signal: A
   throw gone(row)
 }
 
-/** Opens it if it is closed, as it is after a removal was undone. Throws FOLDER_UNKNOWN. */
+/** Returns the folder, and opens it first if necessary, as after its removal was undone. Throws FOLDER_UNKNOWN. */
 export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: AbortSignal): Promise<OpenFolder> {
   const folders = deps.needFolders()
   await folders.private.current()
@@ -45,7 +46,10 @@ export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: 
   return folder
 }
 
-/** A plain folder goes by its name, which outlasts a conversion, unless that leads to a namesake. */
+/**
+ * The text by which to look up the folder. For a plain folder that is its name, which survives a conversion, unless an
+ * unrelated private folder has the same name. Otherwise it is the ID.
+ */
 export function routeOf({ online }: FindFolderDeps, { folderId, name }: MountRow): string {
   const folders = online()?.folders
   const hasNamesake = folders?.get(name)?.isPrivate && !folders.conversions.successorOf(folderId)

@@ -1,14 +1,15 @@
-// What the system has mounted at a path, and how a mount is removed. The table is read without touching any mount.
+// Lists the operating system's mounts and unmounts potluck's. Listing reads only the system's mount table, so it does
+// not block on a mount that hangs.
 import { execFile } from 'node:child_process'
 import { readFile, statfs } from 'node:fs/promises'
 import { codeOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { parseMounts } from '../../content/files/system/mounts.ts'
-import { NodeError } from '../home/errors.ts'
 import { programOutput } from '../../content/store/program-output.ts'
+import { NodeError } from '../home/errors.ts'
 import { mountTimes } from './limits.ts'
 
-/** In the order of mounting. `isPotluck`: of this peer or another. Throws if the table cannot be read. */
+/** All mounts, oldest first. `isPotluck` includes those of other peers. Throws if the table cannot be read. */
 export async function systemMounts(): Promise<{ path: string; isPotluck: boolean }[]> {
   if (platform.name === 'darwin') {
     const table = await programOutput('/sbin/mount', [])
@@ -36,7 +37,7 @@ export async function unmount(path: string, { force }: { force: boolean }): Prom
     execFile(program!, [...flags, path], options, (error, _, said) => resolve(error && (said.trim() || error.message)))
   })
   if (failure === null || !(await isPotluckMount(path))) return
-  // Both programs exit with 1 for every failure.
+  // `umount` and `fusermount3` exit with 1 for every failure, so only the message shows that the mount is busy.
   if (!/resource busy/i.test(failure)) throw new NodeError('MOUNT_FAILED', `cannot unmount ${path}: ${failure}`)
   throw new NodeError(
     'MOUNT_BUSY',
@@ -44,7 +45,7 @@ export async function unmount(path: string, { force }: { force: boolean }): Prom
   )
 }
 
-/** Removes a mount whose process has ended. The kernel caches `stat`, but not `statfs`. */
+/** Removes a mount whose process has ended. It probes with `statfs`, because the kernel caches `stat`. */
 export async function clearDeadMount(path: string): Promise<void> {
   if (!(await isPotluckMount(path))) return
   const code = await statfs(path).then(() => undefined, codeOf)

@@ -1,5 +1,6 @@
-// The directory under a mount, which programs see while the mount is away. It refuses writes where the system allows that, and what
-// arrives there all the same is moved among the mount's local files. Nothing of it is deleted or replaced.
+// Manages the directory underneath a mount, which programs see while nothing is mounted. It is made read-only where
+// possible. Files that are saved there anyway are never deleted or replaced: they are moved to the directory in which
+// the mount keeps files that only this machine has.
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
@@ -10,8 +11,9 @@ import { conflictName } from '../../folders/map/conflict-names.ts'
 import { refused } from './places.ts'
 
 /**
- * `fusermount3` needs to write to the directory, so it is sealed afterwards, through a descriptor that the mount does not cover.
- * `remember` gets its mode before that is changed for good; `mode` is one that was remembered.
+ * Mounts, and then makes the underlying directory read-only through a descriptor that was opened before. It must be
+ * writable until then for `fusermount3`. `remember` stores the original mode before it is changed; `mode` is the value
+ * that an earlier call stored.
  */
 export async function whileUnsealed(
   { path, mode }: { path: string; mode?: number | undefined },
@@ -45,11 +47,11 @@ export async function* filesBelow(directory: string, above = ''): AsyncGenerator
 interface Arrival {
   machine: string
   atMs: number
-  /** True if the folder has a file or link at this path. A directory would take its name. */
+  /** True if the folder has a file or symbolic link at this path, which a directory of that name would hide. */
   hasFile(path: string): Promise<boolean>
 }
 
-/** Empties `from`. Throws MOUNT_REFUSED while a program is writing there, and what the disks throw. */
+/** Moves all entries of `from` into `to`. Throws MOUNT_REFUSED while a program is writing there, and any I/O error. */
 export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
   const [device, paths] = [(await fs.lstat(from)).dev, await Array.fromAsync(filesBelow(from))]
   const [open] = await filesInUse(paths.map((path) => join(from, path)))
@@ -80,7 +82,7 @@ export async function takeIn(from: string, to: string, copy: Arrival): Promise<v
   await move(from, to)
 }
 
-/** A folder's names are UTF-8. Others are most often Latin-1. */
+/** Renames an entry whose name is not UTF-8, which folders require. Assumes Latin-1, the most common alternative. */
 async function renameToUtf8(directory: string, bytes: Buffer): Promise<string> {
   let name = bytes.toString('latin1')
   while (await describe(join(directory, name))) name = `_${name}`

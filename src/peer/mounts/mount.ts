@@ -1,4 +1,6 @@
-// The life of one mount. It has a process while it is mounted or may have staged changes, and never two.
+// The lifecycle of one mount. It has a child process, never more than one, while it is mounted or may have staged
+// changes: writes that are on this disk but not yet in the folder. Its local files, such as ignored ones, are not
+// shared. Its persistent state is a `MountRow`.
 import { chmod, mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MountInfo, RemovedMount } from '../../api/mounts.ts'
@@ -11,21 +13,21 @@ import { Turns } from '../../base/turns.ts'
 import { describe } from '../../content/files/system/disk.ts'
 import { machineOf } from '../../folders/map/entries.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import { NodeError } from '../home/errors.ts'
-import { startOf } from '../home/lock-holder.ts'
 import { localName } from '../../interfaces/mount/paths.ts'
 import type { Pending } from '../../interfaces/mount/protocol.ts'
+import { NodeError } from '../home/errors.ts'
+import { startOf } from '../home/lock-holder.ts'
 import type { OnlineDeps } from '../node/online.ts'
 import { MountChild } from './child.ts'
 import { attachFolder, awaitFolder, type FindFolderDeps, openFolderOf, routeOf } from './find-folder.ts'
 import { clearDeadMount, isPotluckMount, systemMounts, unmount } from './kernel.ts'
+import { mountTimes } from './limits.ts'
 import { hasEntries, takeIn, whileUnsealed } from './mount-point.ts'
 import type { MountedFolderDeps } from './mounted-folder.ts'
 import { notEmpty, prepareDirectory, volumeOf } from './places.ts'
 import { rescueStaged } from './rescue.ts'
 import { deleteMountRow, type MountRow, putMountRow } from './rows.ts'
 import { missingFuseText } from './text.ts'
-import { mountTimes } from './limits.ts'
 
 export type MountDeps = MountedFolderDeps &
   FindFolderDeps &
@@ -33,7 +35,7 @@ export type MountDeps = MountedFolderDeps &
 
 export class Mount {
   readonly row: MountRow
-  /** Its row is deleted. */
+  /** True once the mount's row has been deleted. */
   isForgotten = false
   readonly #deps: MountDeps
   readonly #directory: string
@@ -75,26 +77,26 @@ export class Mount {
     return join(this.#directory, localName)
   }
 
-  /** Mounts it in the background. */
+  /** Restores the mount's stored state in the background, when the peer starts. */
   resume(): void {
     this.#state = 'mounting'
     void this.#reconcile()
   }
 
-  /** A mount that was not wanted before is not kept if this fails. */
-  mount(wish: Pick<MountRow, 'path' | 'isReadOnly'>, signal: AbortSignal): Promise<void> {
+  /** On failure the previous settings are restored, so a new mount is discarded. */
+  mount(wanted: Pick<MountRow, 'path' | 'isReadOnly'>, signal: AbortSignal): Promise<void> {
     return this.#turns.run(async () => {
       const { path, isReadOnly, isWanted } = this.row
       await this.#noticeEnd()
-      if (this.#state === 'mounted' && wish.isReadOnly === isReadOnly) return
+      if (this.#state === 'mounted' && wanted.isReadOnly === isReadOnly) return
       await this.#end({ force: false })
-      Object.assign(this.row, wish, { isWanted: true })
+      Object.assign(this.row, wanted, { isWanted: true })
       this.isForgotten = false
       this.#state = 'mounting'
       try {
         await this.#mount(AbortSignal.any([signal, this.#stopping.signal]), {
           withParents: true,
-          takesIn: isWanted && path === wish.path,
+          takesIn: isWanted && path === wanted.path,
         })
       } catch (error) {
         await this.#end({ force: true })
@@ -166,12 +168,12 @@ export class Mount {
     return this.#pending?.paths ?? this.row.staged
   }
 
-  /** Something was saved in the bare directory. */
+  /** True if files were saved in the mount point while nothing was mounted there. */
   async #hasArrivals(): Promise<boolean> {
     return !(await systemMounts()).some(({ path }) => path === this.row.path) && (await hasEntries(this.row.path))
   }
 
-  /** Does whatever the row still needs, and tries again later if that fails. Never throws. */
+  /** Brings the mount into the state that its row asks for, and retries later if that fails. Never throws. */
   #reconcile(): Promise<void> {
     const { signal } = this.#stopping
     return this.#turns.run(async () => {
@@ -195,7 +197,7 @@ export class Mount {
         })
       if (this.#state === 'mounted') return await this.#follow(await awaitFolder(this.#deps, this.row, signal))
       if (!this.#child) await this.#takeOver(signal)
-      // First, so that changes are shared even if it cannot be mounted.
+      // Start the process first, so that staged changes are shared even if mounting fails.
       if (this.#staged !== 0) await this.#open(signal)
       if (this.row.isWanted && this.#state !== 'stopped')
         await this.#mount(signal, { withParents: false, takesIn: true })
@@ -210,7 +212,7 @@ export class Mount {
     if (!isUnmounted && !this.#child?.hasEnded) return false
     const lastedMs = this.#deps.clock.monotonicMs() - this.#mountedMs
     if (this.#state === 'mounted' && lastedMs > mountTimes.retry.mostMs) this.#failures = 0
-    // It stays wanted, because a system that shuts down may unmount before it stops the peer.
+    // Keep `isWanted`, so that the next start mounts again: a system shutdown may unmount before it stops the peer.
     if (isUnmounted) [this.#state, this.#failure] = ['stopped', new Error('another program has unmounted it')]
     await this.#end({ force: true })
     return !isUnmounted
@@ -233,14 +235,14 @@ export class Mount {
     const child = await this.#open(signal)
     const mount = async (): Promise<void> => {
       if (how.takesIn && (await hasEntries(path))) await this.#takeIn(child)
-      // Files may have been put there meanwhile.
+      // Check again, since files may have been saved in the mount point meanwhile.
       if (!(await prepareDirectory(this.#deps, this.row, how))) throw notEmpty(path)
       await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
     }
     const volume = await volumeOf(path)
     const remember = (mode: number): Promise<void> => this.#save({ mode }).catch(() => {})
     await whileUnsealed(this.row, { mount, remember }).catch(async (error: Error) => {
-      // It could still succeed.
+      // End the process, or the abandoned attempt could still mount the folder later.
       if (signal.aborted || codeOf(error) === 'TIMED_OUT') await this.#end({ force: true })
       if (!(error instanceof CodedError) && child.said) error.message += ` (${child.said})`
       throw error
@@ -266,7 +268,7 @@ export class Mount {
     await this.#follow(folder)
     await this.#within(mountTimes.catchUpMs, signal, (signal) => folder.catchUp(signal)).catch(async () => {
       signal.throwIfAborted()
-      // Without any file list it would look empty.
+      // Keep waiting if this machine has no state of the folder yet, or the mount would look empty.
       if (!folder.state.cid) await folder.catchUp(signal)
     })
     const { staged } = this.row
@@ -321,7 +323,7 @@ export class Mount {
     if (pending?.paths === 0 && before?.paths && this.#state !== 'mounted') void this.#reconcile()
   }
 
-  /** Waits for the process of a killed peer, which ends by itself, and clears its mount. */
+  /** Waits for the mount process that a killed peer left behind to exit, and removes its dead mount. */
   async #takeOver(signal?: AbortSignal): Promise<void> {
     if (!this.row.process) return
     const { pid, started } = this.row.process
@@ -332,7 +334,7 @@ export class Mount {
     await clearDeadMount(this.row.path)
   }
 
-  /** Unmounts, shares what can be shared in time, and ends the process. Throws MOUNT_BUSY, and then changes nothing. */
+  /** Unmounts, shares changes until a deadline, and ends the process. If it throws MOUNT_BUSY, nothing has changed. */
   async #end(how: { force: boolean }): Promise<void> {
     const child = this.#child
     if (!child) return await this.#takeOver(this.#stopping.signal)
@@ -351,7 +353,7 @@ export class Mount {
     await this.#save({ staged: left?.paths ?? null, local, process: undefined })
   }
 
-  /** Ends a process that has nothing to do, and forgets a mount that is not wanted once nothing is staged or local. */
+  /** Ends an idle process. Deletes a mount that the user unmounted, once it has no staged changes or local files. */
   async #tidy(): Promise<void> {
     if (this.#child && this.#state !== 'mounted' && this.#staged === 0) await this.#end({ force: true })
     const { isWanted, path, mode, local } = this.row

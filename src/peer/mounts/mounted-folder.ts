@@ -1,5 +1,6 @@
-// Answers the process of one mount from a folder. The folder is found by name for each call, since a change of its options or a
-// conversion replaces it.
+// Serves the calls of a mount's child process from a folder. The folder is looked up again for each call, because its
+// `OpenFolder` is replaced when its options change or it is made private.
+
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -11,11 +12,13 @@ import { Lru } from '../../base/lru.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { WorkerLoop } from '../../base/worker.ts'
 import type { Lease } from '../../core/ports.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { GitRepairer } from '../../folders/git/repairer.ts'
 import { rulesInForce } from '../../folders/ignore/in-force.ts'
+import { allSystemFiles } from '../../folders/ignore/system-files.ts'
+import { locateDirectories } from '../../folders/map/moved-directories.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { StateLookup } from '../../folders/state/lookup.ts'
 import type { SharedRuleFile } from '../../folders/types.ts'
 import { mountLimits } from '../../interfaces/mount/limits.ts'
@@ -36,12 +39,12 @@ export type MountedFolderDeps = SurroundingsDeps & {
 }
 
 export interface MountedFolderOptions {
-  /** Of a folder that is open on this machine. */
+  /** The name or ID by which to look up the open folder; see `routeOf`. */
   name: string
   path: string
   stagingDirectory: string
   isReadOnly: boolean
-  /** Must be passed on to the process as `changed`. */
+  /** Called when the folder changes or closes. The callback must call the child process's `changed`. */
   onChange(): void
   onPending(pending: Pending): void
 }
@@ -54,7 +57,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly #listings = new Lru<number, AsyncGenerator<NamedEntry[]>>(mountLimits.workers)
   #lastCursor = 0
   #watched: { folder: OpenFolder; lookup: StateLookup; stop: () => void } | undefined
-  /** As last read, so that they need not be fetched again while the holders are away. */
+  /** The ignore files as last read, so that they need not be fetched again while their holders are offline. */
   #ruleFiles: { cid: CID; content: Uint8Array }[] = []
   #stored: { folder: OpenFolder; lease: Lease } | undefined
 
@@ -87,8 +90,11 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
 
   readonly room: PeerCalls['room'] = () => this.#run(async (folder) => roomOf(this.#deps, folder))
 
+  readonly locate: PeerCalls['locate'] = (directories) =>
+    this.#run(async ({ state }) => [...(await locateDirectories(state.nodes, state.state.top, directories))])
+
   readonly rules: PeerCalls['rules'] = () =>
-    this.#run(async (_, signal) => {
+    this.#run(async (folder, signal) => {
       const saved = (cid: CID): Uint8Array | undefined => this.#ruleFiles.find((file) => file.cid.equals(cid))?.content
       const { lookup } = this.#watched!
       const read = (signal: AbortSignal): Promise<SharedRuleFile[]> => lookup.ruleFiles({ signal, saved })
@@ -96,7 +102,10 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
         signal,
       })
       this.#ruleFiles = files.flatMap(({ cid, content }) => (content instanceof Error ? [] : { cid, content }))
-      return files.flatMap((shared) => rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }))
+      const rules = files.flatMap((shared) =>
+        rulesInForce({ path: shared.name, local: undefined, synced: undefined, shared }),
+      )
+      return folder.options.skipsSystemFiles ? rules : [...rules, allSystemFiles]
     })
 
   readonly store: PeerCalls['store'] = (contents) =>
@@ -167,7 +176,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       const stops = [folder.state.onChange(onChange), folder.onClose(onChange)]
       const lookup = new StateLookup(folder.state, folder.options.id, { isComplete: true })
       this.#watched = { folder, lookup, stop: () => void stops.map((stop) => stop()) }
-      // A folder with a directory does this itself.
+      // Run the Git repairer, unless the folder has a directory and so runs its own.
       if (folder.options.path === undefined && !this.#treeOf(folder).isFrozen) {
         const repairs = new WorkerLoop({
           ...this.#deps,

@@ -21,7 +21,7 @@ type MountsDeps = MountDeps & Pick<OnlineDeps, 'random'> & { operations: Operati
 
 export class Mounts implements AsyncDisposable {
   readonly #deps: MountsDeps
-  /** Two mounts must not take one directory at the same moment. */
+  /** Serializes `add`, so that two mounts cannot take the same directory. */
   readonly #adding = new Turns()
   #mounts: Mount[]
   #isStopping = false
@@ -53,12 +53,12 @@ export class Mounts implements AsyncDisposable {
 
   readonly list: Peer['mounts']['list'] = (options = {}) => this.#deps.operations.stream(options, () => this.#list())
 
-  /** Only a peer that goes online calls this. */
+  /** Restores the stored mounts. Called only when the peer goes online. */
   resume(): void {
     for (const mount of this.all()) mount.resume()
   }
 
-  /** Those of one folder, or of all. */
+  /** The mounts of one folder, or of all folders. */
   all(folder?: OpenFolder): Mount[] {
     return this.#mounts.filter((one) => !one.isForgotten && (!folder || one.folder?.options.id === folder.options.id))
   }
@@ -68,7 +68,7 @@ export class Mounts implements AsyncDisposable {
     return this.all(folder).map(({ info }) => info)
   }
 
-  /** Tries to share the changes of closed files, and returns what is left after that or after `limitMs`. */
+  /** Shares the changes of closed files, waiting at most `limitMs`. Returns the status of each mount afterwards. */
   async flush(signal: AbortSignal, folder: OpenFolder | undefined, limitMs: number): Promise<MountInfo[]> {
     const all = this.all(folder)
     if (all.length === 0) return []
@@ -83,7 +83,7 @@ export class Mounts implements AsyncDisposable {
     )
   }
 
-  /** For operations after which staged changes could not be shared. Throws MOUNT_REFUSED. */
+  /** Throws MOUNT_REFUSED if there is a mount or unshared changes of one. Guards operations that would strand them. */
   requireNone(folder?: OpenFolder): void {
     const info = this.all(folder).find(({ row }) => row.isWanted || row.staged !== 0)?.info
     if (!info) return
@@ -115,7 +115,7 @@ export class Mounts implements AsyncDisposable {
     if (this.#isStopping) throw new NodeError('STOPPING', 'the peer is stopping', { retryable: true })
     const { id: folderId, name } = folder.options
     const id = Buffer.from(random.bytes(8)).toString('hex')
-    // The changes and local files that an earlier mount has left are shown again.
+    // Reuse an earlier mount of this folder, so that the unshared changes and files that it left appear again.
     const mount =
       same ??
       this.all(folder).find(({ row }) => !row.isWanted && (!isReadOnly || row.staged === 0)) ??
@@ -131,7 +131,7 @@ export class Mounts implements AsyncDisposable {
     if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
     const { environment } = this.#deps
     const path = await environment.futurePath(given)
-    // A link to a dead mount, or to a missing directory, is not resolved yet.
+    // `futurePath` does not resolve a symbolic link to a dead mount or to a missing directory.
     const target = await readlink(path).catch(() => undefined)
     return target === undefined ? path : await environment.futurePath(resolve(dirname(path), target))
   }

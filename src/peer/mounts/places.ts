@@ -1,12 +1,13 @@
-// Where a folder may be mounted. The peer must never work on files in its own mounts: its threads would wait for answers that need them.
+// Checks where a folder may be mounted. The peer must never access files in its own mounts: its I/O threads would block
+// on requests that need those same threads to be answered.
 import { mkdir, opendir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { openRows } from '../../folders/registry/open-rows.ts'
+import { isInside } from '../../content/store/disks/adding.ts'
 import { privateTables } from '../../folders/private/tables.ts'
+import { openRows } from '../../folders/registry/open-rows.ts'
 import { NodeError } from '../home/errors.ts'
 import type { OnlineDeps } from '../node/online.ts'
-import { isInside } from '../../content/store/disks/adding.ts'
 import { systemMounts } from './kernel.ts'
 import { type MountRow, mountRows } from './rows.ts'
 
@@ -26,7 +27,7 @@ export async function requireNoMount({ store, environment }: Deps, path: string,
   const check = (full: string): void => {
     for (const row of rows) requireApart(full, row.path, `the mount of '${row.name}' at ${row.path}`, advice)
   }
-  // First without asking the mount.
+  // Check the literal path first, because resolving symbolic links could access the mount.
   check(resolve(path))
   check(await environment.futurePath(path))
 }

@@ -1,13 +1,14 @@
-// What mounts add to the reports of a peer. A staged change has no copy, and one that cannot be counted is assumed to exist.
+// Adds mounts to a peer's status, problems and risk report. Staged changes have no copy, and a mount whose number of
+// staged changes is unknown is assumed to have some.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import type { PeerId } from '../../core/peer.ts'
 import { levels } from '../../content/pins/safety/exposure.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { inFolder, type Problem } from '../health/problems/problem.ts'
-import { Tally } from '../health/risk/decide.ts'
+import { RiskTally } from '../health/risk/decide.ts'
 import { filesBelow } from './mount-point.ts'
 import type { MountRow } from './rows.ts'
 import { stagedAdvice, stagedIn, strandedAdvice, strandedIn } from './text.ts'
@@ -34,11 +35,11 @@ export function mountProblems({ row, info }: { row: MountRow; info: MountInfo },
   ]
 }
 
-/** Names all local files, since they are the only copies. */
+/** Reports the files that exist only in a mount, such as ignored ones, as lost with this machine. */
 export async function localRisks(mounts: readonly MountInfo[]): Promise<RiskFinding[]> {
   const all: RiskFinding[] = []
   for (const { name: folder, localIn } of mounts) {
-    const tally = new Tally('unshareable')
+    const tally = new RiskTally('unshareable')
     for await (const path of localIn ? filesBelow(localIn) : []) tally.add({ level: levels.loss, obstacles: [] }, path)
     all.push(
       ...tally.findings.map((one) => ({

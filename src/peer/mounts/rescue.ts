@@ -1,17 +1,20 @@
-// Turns the staged changes of a mount into ordinary files, when their folder can no longer take them.
+// Saves a mount's staged (not yet shared) changes as ordinary files, when its folder is gone or no longer writable.
 import { createReadStream, createWriteStream } from 'node:fs'
 import { mkdir, readFile as readText, rename, truncate, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { readFile } from '../../content/files/read/read.ts'
+import type { BlockReader } from '../../core/ports.ts'
 import { isStaged } from '../../interfaces/mount/extents.ts'
 import { bootId } from '../../interfaces/mount/journal.ts'
 import { replay } from '../../interfaces/mount/journal-format.ts'
 
-/** Writes them to `files` in the staging directory, or to `incomplete` if unchanged parts are not in `store` and became zeros. */
+/**
+ * Writes each changed file below `files/` in the staging directory. If unchanged parts of a file are missing from
+ * `store`, they are left as zeros and the file goes below `incomplete/` instead.
+ */
 export async function rescueStaged(directory: string, store: BlockReader): Promise<void> {
   const journal = await readText(join(directory, 'journal'), 'utf8').catch((error: unknown) => {
     if (codeOf(error) !== 'ENOENT') throw error

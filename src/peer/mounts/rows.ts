@@ -1,26 +1,28 @@
-// The stored mounts of this machine. A row stays after its unmount for as long as its staging directory may have changes or local files.
-import type { Pending } from '../../interfaces/mount/protocol.ts'
+// The catalog table of this machine's mounts, with one row each. A row outlives the unmount for as long as the mount's
+// staging directory may hold unshared changes or files.
+
 import type { Store } from '../../content/store/open.ts'
+import type { Pending } from '../../interfaces/mount/protocol.ts'
 
 export interface MountRow {
-  /** Names its staging directory. */
+  /** The name of the mount's staging directory. */
   id: string
   /** Identifies the folder. Its name is only for people, since another folder can take it. */
   folderId: string
   name: string
-  /** Without symbolic links. */
+  /** The mount point, with symbolic links resolved. */
   path: string
   isReadOnly: boolean
   isWanted: boolean
-  /** Changed paths in the staging directory. Null from the start of a process until its orderly end. */
+  /** The number of paths with unshared changes. Null (unknown) from the start of a process until its clean exit. */
   staged: number | null
-  /** As the last process reported it. */
+  /** The files that exist only in this mount, as its last process reported them. */
   local?: Pending['local']
-  /** The mode that the directory had before it was made to refuse writes. */
+  /** The mode that the mount point had before it was made read-only. */
   mode?: number | undefined
-  /** The mount point of the file system that had the directory. */
+  /** The mount point of the file system that contained `path`, to detect that its disk is not mounted. */
   volume?: string | undefined
-  /** The last one that was given the staging directory, unless it was seen to end. */
+  /** The last process that was given the staging directory, unless it is known to have exited. */
   process?: { pid: number; started: string | undefined } | undefined
 }
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { platform } from '../../base/platform.ts'
 
 const property = 'org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager PreparingForSleep'
-/** An ordinary user may read the property, but not monitor the bus. It ends by itself if the peer dies. */
+/** Polls the property, since an ordinary user may not monitor the bus. The loop is bounded in case the peer dies. */
 const script = `for i in $(seq 240); do case $(busctl get-property ${property}) in *true) echo; exec sleep 2;; '') exit;; esac; sleep 0.5; done`
 
 /** Calls back before the system sleeps, until the returned function is called. Without logind it does nothing. */

@@ -4,16 +4,19 @@ import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../node/heap.ts'
 
-/** The flags of a host application are meant for its own code. */
+/** Clears the Node.js flags of an application that embeds potluck, since they are meant for its own code. */
 const withoutHostFlags = { NODE_OPTIONS: '' }
 
-/** Its descriptor 3 is the channel, and its standard error is for the log. */
+/** The child's file descriptor 3 carries the calls to and from the peer. Its standard error is piped for logging. */
 export function spawnMountProcess(): ChildProcess {
   const isSource = extname(import.meta.url) === '.ts'
-  const entry = new URL(isSource ? '../../interfaces/mount/mount-process.ts' : '../../bundle/mount-process.js', import.meta.url)
-  // Otherwise glibc keeps freed memory in many arenas for the threads of FUSE, which take turns anyway.
+  const entry = new URL(
+    isSource ? '../../interfaces/mount/mount-process.ts' : '../../bundle/mount-process.js',
+    import.meta.url,
+  )
+  // Use one malloc arena. By default glibc retains freed memory in one per FUSE thread, though they run one at a time.
   const env = { ...process.env, MALLOC_ARENA_MAX: '1', ...withoutHostFlags }
-  // The single executable accepts no other flags before a script.
+  // Pass only `heapFlags`: potluck's single-executable build accepts no other flags before a script.
   return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], {
     env,
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],

@@ -1,14 +1,14 @@
-// Stores what a mount has staged, with the CID that a shared directory would give it. Chunks that were not written keep their blocks
-// and are not fetched, so a small edit of a large file costs little.
+// Stores a file that was written through a mount, with the same CID that scanning it in a directory would produce.
+// Unchanged chunks keep their blocks and are not fetched, so a small edit of a large file costs little.
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
-import { codecs } from '../../core/block.ts'
-import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { leavesOf, readFile } from '../../content/files/read/read.ts'
 import { FileLayout } from '../../content/files/unixfs/layout.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { leafBlock, type Part, partOf, symlinkBlock } from '../../content/files/unixfs/unixfs.ts'
+import { codecs } from '../../core/block.ts'
+import type { BlockReader, BlockWriter } from '../../core/ports.ts'
 import { type Extent, isStaged, within } from '../../interfaces/mount/extents.ts'
 import type { Stored, Unstored } from '../../interfaces/mount/protocol.ts'
 
@@ -47,13 +47,13 @@ export async function storeStaged(deps: StoreStagedDeps, content: Unstored): Pro
   return { cid: `${root.cid}`, sizeBytes, dagBytes: root.tsize }
 }
 
-/** By offset, the leaves of earlier content that lie wholly inside an extent. */
+/** The leaves of the file's earlier content that are entirely within an unchanged extent, by offset. */
 async function unchangedLeaves(deps: StoreStagedDeps, extents: readonly Extent[]): Promise<Map<number, Part>> {
   const found = new Map<number, Part>()
   for (const [start, end, source] of extents) {
     if (isStaged(source) || end - start < chunkBytes) continue
     const [root, range] = [CID.parse(source), { offset: start, length: end - start, signal: deps.signal }]
-    // A leaf that comes with bytes may be only part of its block.
+    // Reuse only raw leaves that were not read. If `bytes` is set, it may be only part of the block.
     for await (const { cid, offset, length, bytes } of leavesOf(deps.reader, root, { ...range, skipRaw: true }))
       if (!bytes && cid.code === codecs.raw && offset >= start && offset + length <= end)
         found.set(offset, { cid, sizeBytes: length, tsize: length })

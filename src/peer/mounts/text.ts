@@ -29,7 +29,7 @@ export function mountLine(mount: MountInfo): string {
 
 const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
 
-/** By the error codes of fuse-napi. */
+/** What is missing and how to install it, by error code of fuse-napi. */
 const lacks: Record<string, string> = {
   EFUSEDEPENDENCY: `libfuse3 cannot be loaded: install it with ${packages}`,
   EFUSEHELPER: `fusermount3 is missing: install it with ${packages}`,
@@ -38,7 +38,7 @@ const lacks: Record<string, string> = {
     "/dev/fuse is missing, or this user may not use it: run 'sudo modprobe fuse' and check its permissions; a container needs '--device /dev/fuse --cap-add SYS_ADMIN'",
 }
 
-/** What to install, and how to use WebDAV instead. Undefined if the system supports FUSE and the code does not say that it is missing. */
+/** What to install, and how to use WebDAV instead. Undefined on Linux and macOS unless `code` means FUSE is missing. */
 export function missingFuseText(system: string, code = '', message = ''): string | undefined {
   const lack =
     system !== 'linux' && system !== 'darwin'

@@ -22,7 +22,7 @@ export interface Tree {
 
 interface View {
   pages(): AsyncIterable<NamedEntry[]> | Iterable<NamedEntry[]>
-  /** Only if listing all would cost too much. */
+  /** Looks up one name. Set only for a directory that is too large to list for each lookup. */
   find?: ((name: string) => Promise<NamedEntry[]>) | undefined
 }
 
@@ -35,7 +35,7 @@ export async function lookUp(tree: Tree, path: string): ReturnType<PeerCalls['lo
   return { entries: (await Array.fromAsync(view.pages())).flat(), isAll: true }
 }
 
-/** Nothing if the path is not a directory. */
+/** Lists a directory in pages. There are no entries if the path is not a directory. */
 export async function* pagesOf(tree: Tree, path: string): AsyncGenerator<NamedEntry[]> {
   yield* (await viewOf(tree, path)).pages()
 }
@@ -61,7 +61,8 @@ async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, 
     all.filter((shown) => !isMarkerIn(names, shown)).map((shown) => [shown.name, entryOf(shown, isFrozen)])
   const find: View['find'] = async (name) => entriesOf([...(await nodes.shownAtAll(directory, [name])).values()])
   async function* pages(): AsyncGenerator<NamedEntry[]> {
-    // The names of conflict copies depend on each other.
+    // Rows that are involved in conflicts are listed last and together, because their displayed names depend on each
+    // other.
     const entangled: NamedRow[] = []
     for await (const rows of nodes.groups(directory?.names)) {
       entangled.push(...rows.filter((row) => isEntangled(...row)))
@@ -72,7 +73,7 @@ async function filesView({ nodes, isFrozen }: Tree, top: Directory | undefined, 
   return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
 }
 
-/** Every path that has versions is a directory, which holds them and the paths that were ever below it. */
+/** Shows a path's history as a directory: a file per version, and a subdirectory per past or present child. */
 async function versionsView({ nodes, state }: Tree, path: string): Promise<View> {
   const row = path === '' ? undefined : (await rowsAt(nodes, state.top, [path])).get(path)
   const directory = path === '' ? state.top : row?.below
@@ -90,7 +91,7 @@ async function versionsView({ nodes, state }: Tree, path: string): Promise<View>
   return { pages, find: (await isLarge(nodes, directory)) ? find : undefined }
 }
 
-/** `2026-12-24 18.05.11 laptop.jpg`, in UTC like the names of conflict copies. */
+/** An entry for each version, named like `2026-12-24 18.05.11 laptop.jpg`. Times are UTC, as for conflict copies. */
 function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   const all = [...live, ...past].filter(({ item }) => item.type !== 'folder')
   const versions = named(all, ({ atMs, dot }, suffix) => {
@@ -104,7 +105,7 @@ function versionsOf(name: string, { live, past }: Row): NamedEntry[] {
   ])
 }
 
-/** Numbers those that would have the name of an earlier one. */
+/** Gives each item a unique name. Later duplicates get the suffixes `~2`, `~3` and so on. */
 function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
   all: readonly T[],
   nameWith: (one: T, suffix: string) => string,
@@ -118,7 +119,7 @@ function named<T extends Pick<Snapshot, 'atMs' | 'dot'>>(
   return found
 }
 
-/** Leaves room for a number and an extension. */
+/** Turns text into a valid file name, short enough to leave room for a number and an extension. */
 function usableName(text: string): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(200))
   return text.slice(0, read).replace(/[/\0]|^\.{0,2}$/g, '_')

@@ -1,21 +1,21 @@
-// What a machine brings along into another cluster: the list that `join` shows, and the step that keeps its folders apart from
-// those that are there. Both read the home directly, so that they work without a running peer.
+// Handles the content that a machine brings into another cluster: lists it for `join`, and withdraws its folders so
+// that they do not merge with the cluster's. Both read the store directly, so that they work without a running peer.
 import type { Visible } from '../../api/cluster.ts'
+import { localRecords } from '../../content/records/local-records.ts'
+import type { Store } from '../../content/store/open.ts'
 import { locallyDefined, withdrawFolders, withdrawnFolders } from '../../folders/registry/withdrawn.ts'
 import type { Change } from '../home/change.ts'
 import { clusterTables } from '../home/tables.ts'
-import { localRecords } from '../../content/records/local-records.ts'
-import type { Store } from '../../content/store/open.ts'
 
 type Tables = Pick<Store, 'table'>
 
 const arrivalTable = 'arrival'
 const dueRow = 'due'
 
-/** Part of the change that joins another cluster. */
+/** Written as part of joining another cluster, so that `prepareArrival` runs when the peer next goes online. */
 export const arrivalDue: Change['tables'] = { [arrivalTable]: [[dueRow, 'AQ==']] }
 
-/** Before the records are opened. */
+/** Withdraws this machine's folder definitions if it has just joined. Call it before the records are opened. */
 export async function prepareArrival(store: Tables): Promise<void> {
   if (!store.table(arrivalTable).get(dueRow)) return
   await withdrawFolders({ records: store.table(clusterTables.records), folders: store.table('folders') })

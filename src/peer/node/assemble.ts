@@ -1,29 +1,30 @@
-// Where the components of an online peer meet. `assemble` takes ports and returns what a peer does with others; it opens no
-// file and no socket, so that production and simulation are wired alike.
+// Wires the components of an online peer: members, records, block exchange, routing and pins. `assemble` takes ports
+// and opens no file or socket, so that production and simulation are wired alike.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
-import type { WorkerLoop } from '../../base/worker.ts'
+import type { Worker, WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
-import { membersOnly } from '../../core/members-only.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { BlockStore, Dht, FindProviders, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
-import type { Envelopes } from '../../core/rights.ts'
-import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
-import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
-import type { Members } from '../../network/members/members.ts'
 import { openPins, type Pins } from '../../content/pins/pins.ts'
 import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { Names } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
+import type { Aliases } from '../../content/store/aliases.ts'
+import { membersOnly } from '../../core/members-only.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { PendingWrites } from '../../core/pending-writes.ts'
+import type { BlockStore, Dht, FindProviders, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
+import type { Envelopes } from '../../core/rights.ts'
+import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
+import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
+import type { Members } from '../../network/members/members.ts'
 import { FolderKeys } from '../../network/rights/keys.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { type Announcer, openAnnouncer } from '../../network/routing/announcer.ts'
 import { providerSearch } from '../../network/routing/find.ts'
 import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
-import type { Aliases } from '../../content/store/aliases.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
 import { announced, providing } from './roots.ts'
@@ -35,21 +36,22 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   envelopes: Envelopes
   /** Free bytes on the store's disk. */
   diskFreeBytes?: () => Promise<number>
+  pendingWrites?: PendingWrites
   storedBytes?: () => number
-  /** What is served and read, if that is more than what the store keeps. */
+  /** The blocks to serve and read, if they include some outside the store. */
   readable?: BlockStore
-  /** What the store keeps. */
+  /** The roots that the store protects from garbage collection. */
   roots: Roots
   tables: ClusterPorts['tables'] & {
     members: TransactionalTable
-    /** What has been announced and when. */
+    /** The CIDs that have been announced, and when. */
     announcements: Table
-    /** What this peer publishes under its own name. */
+    /** The IPNS record that this peer publishes. */
     ipns: Table
-    /** What this peer holds for the cluster, and promises to hold. */
+    /** The replicas that this peer holds for the cluster, or has promised to hold. */
     pins: TransactionalTable
   }
-  /** What it keeps because of locks, also after it has left the cluster. */
+  /** The locks on content that this peer holds. They remain after it has left the cluster. */
   lockTable?: TransactionalTable
   /** The ledgers and keys that locked folders of its former clusters need. */
   formerTable?: Table
@@ -57,16 +59,16 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   /** Hubs to ask over HTTP; none in a simulation. */
   hubs?: HubIndex
   measure: PinsDeps['measure']
-  /** Something is not needed any more, and may be collected. */
-  onLetGo(): void
-  /** Replaces what pins are given; only a test of the tests does. */
+  /** Called when content has been released, so that garbage collection can run. */
+  onReleased(): void
+  /** Replaces the dependencies of the pins. Only used to inject bugs that the tests must detect. */
   spoil?: (real: PinsDeps) => PinsDeps
 }
 
 export interface Settings extends ClusterOptions, PinsSettings {
   /** Serve blocks and ask for them among members only. */
   private: boolean
-  /** Bytes per second for that; undefined: as many as nobody else wants. */
+  /** Limit for background transfers such as repair, in bytes per second. Undefined: use the spare bandwidth. */
   backgroundRate?: number | undefined
 }
 
@@ -74,38 +76,38 @@ export interface Components extends AsyncDisposable {
   readonly exchange: Exchange
   readonly announcer: Announcer
   readonly findProviders: FindProviders
-  /** The same without asking hubs: what a hub answers with, or two that know each other would ask in circles. */
+  /** `findProviders` without asking hubs. A hub answers queries with it, or two hubs would ask each other forever. */
   readonly findHere: FindProviders
-  /** Everybody, storage machines included. */
+  /** All members, including storage machines. */
   readonly members: Members
   readonly ledger: Ledger
-  /** Kept for locked folders, the newest first. */
+  /** The ledgers of former clusters that locked folders still need, newest first. */
   readonly formerLedgers: readonly Ledger[]
   readonly keys: FolderKeys
   readonly envelopes: Envelopes
-  /** The sealed blocks of the store, and of what is readable. */
+  /** Views of `Ports.store` and `Ports.readable` that contain only sealed blocks. */
   readonly sealed: Record<'store' | 'readable', SealedBlocks>
-  /** Other settings from now on, for pins and the vault. */
-  changePins: Pins['change']
+  /** Applies changed settings to the pins and the vault. */
+  changePins: Pins['updateSettings']
   readonly circles: ClusterComponents['circles']
   /** The records and pins of private folders; undefined while the ledger is empty. */
   vault(): Vault | undefined
-  /** The same, once they are open. The ledger must not be empty. */
+  /** Like `vault`, but waits until the vault is open. The ledger must not be empty. */
   openVault(): Promise<Vault>
   readonly records: Records
   readonly pins: Pins
-  /** What the store keeps, announced. */
+  /** The store's roots. Adding or removing one also announces or withdraws it. */
   readonly roots: Roots
   readonly names: Names
   readonly ipns: Ipns
   readonly loops: readonly WorkerLoop[]
-  /** Opens the requests of one more protocol that answers members alone. */
+  /** Registers another request protocol that only members may use. */
   readonly openCalls: ClusterComponents['openCalls']
 }
 
 /** Wires an online peer and starts its background work. */
 export async function assemble(ports: Ports, settings: Settings): Promise<Components> {
-  const { network, dht, tables, clock, random, log } = ports
+  const { network, tables } = ports
   await using scope = new Scope()
   const cluster = scope.use(await openCluster(ports, settings))
   const { members, ledger, circles, records } = cluster
@@ -125,15 +127,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     },
   )
   scope.use(exchange)
-  const announcer = await openAnnouncer({
-    dht,
-    table: tables.announcements,
-    clock,
-    random,
-    log,
-    self: network.self,
-  })
-  const ipns = new Ipns({ dht, table: tables.ipns, signer: ports.signer, clock, log })
+  const { announcer, ipns, workers } = await openPublishing(ports, settings)
   const roots = announced(ports.roots, announcer)
   const kept = { ...ports, ...circles.readable, records, roots, fetcher: exchange, table: tables.pins }
   const deps = { ...kept, openCalls: cluster.openCalls, provide: providing(ports.roots, announcer) }
@@ -141,10 +135,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const vault = scope.use(
     await VaultOpener.open({ ...ports, ledger, sealed, circle: circles.vault, fetcher: exchange }, settings),
   )
-  const loops = [
-    ...runWorkers(scope, ports, [announcer.worker, announcer.newRoots, ipns, ...pins.workers, keys]),
-    ...cluster.loops,
-  ]
+  const loops = [...runWorkers(scope, ports, [...workers, ...pins.workers, keys]), ...cluster.loops]
   const names = new Names({ records })
   const closing = scope.move()
   return {
@@ -156,7 +147,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     envelopes: ports.envelopes,
     sealed,
     changePins(changed) {
-      pins.change(changed)
+      pins.updateSettings(changed)
       vault.change(changed)
     },
     vault: () => vault.opened,
@@ -179,11 +170,11 @@ async function openFetching(
 ): Promise<Pick<Components, 'exchange' | 'findHere' | 'findProviders'>> {
   const { network, dht, store, linksOf, clock, log } = ports
   const trusted = settings.private ? membersOnly(network, { ...ports, membership: members }) : network
-  // The exchange looks for providers, and looking for providers asks the exchange's connected peers, and the pins, which
-  // fetch through the exchange.
-  // Members answer members alone: a hub would wait for them in vain.
+  // The dependencies are circular, hence the callbacks: the exchange searches for providers, and the search asks the
+  // exchange's connected peers and the pins, which fetch through the exchange.
+  // Members answer only other members, so a hub that asked them would only time out.
   const mayAsk = () => !settings.private || members.standing === 'member'
-  const askConnected = (cid: CID, options?: Abortable) => (mayAsk() ? exchange.askConnected(cid, options) : nobody())
+  const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
   const findHere = providerSearch(ways)
   const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
@@ -193,10 +184,20 @@ async function openFetching(
   const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
   const served = { network: trusted, store: ports.readable ?? store, isBlind }
   const exchange: Exchange = await openExchange(
-    { ...served, linksOf, findProviders, members: running, clock, log },
+    { ...served, linksOf, findProviders, members: running, asksConnected: mayAsk, clock, log },
     settings,
   )
   return { exchange, findHere, findProviders }
 }
 
-async function* nobody(): AsyncGenerator<never> {}
+async function openPublishing(
+  { dht, tables, signer, clock, random, log }: Ports,
+  settings: Settings,
+): Promise<Pick<Components, 'announcer' | 'ipns'> & { workers: Worker[] }> {
+  const deps = { dht, signer, self: signer.self, clock, random, log }
+  const ipns = new Ipns({ ...deps, table: tables.ipns })
+  const servers = settings.private ? undefined : dht.watch
+  const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
+  const announcer = await openAnnouncer({ ...deps, table: tables.announcements, following })
+  return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, announcer.follower ?? [], ipns].flat() }
+}

@@ -1,15 +1,16 @@
-// Asks the members that are present for what gossip would bring a moment later: who is a member, who has which rights, and what
-// the machines are called. Commands use it when they must not act on what this machine happens to know.
+// Fetches the member list, the ledger and the machine names from the live members, instead of waiting for gossip.
+// Commands use it when they must not act on outdated local knowledge.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
+import { nodeTimes } from './limits.ts'
 import type { Online } from './online.ts'
 
 type Cluster = Pick<Online, 'components' | 'machines'>
 
-/** Returns the members that count as present and did not answer. */
+/** Returns the members, other than dead or departed ones, that did not answer or were only just discovered. */
 export async function catchUp(
   { components, machines }: Cluster,
   clock: Clock,
@@ -24,7 +25,7 @@ export async function catchUp(
   const before = present()
   const unreached = new Set<PeerId>()
   const compare = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
-    // Release e252ece has no ledger.
+    // Ignore a failure: the first version of potluck (commit e252ece) has no ledger.
     await ledger.links?.syncWith(peer, { signal }).catch(() => signal.throwIfAborted())
     await members.compareWith(peer, { signal })
   }
@@ -40,8 +41,8 @@ export async function catchUp(
 }
 
 /**
- * Call it before looking up machines by what a user has typed. Unless each is the exact name or ID of a member, it asks the
- * members, and gives one that has just joined a moment to publish its name.
+ * Prepares for looking up machines by what a user has typed. Unless every entry of `typed` is a member's exact name or
+ * ID, this catches up with the members, and waits briefly for a new member to publish its name.
  */
 export async function learnMachines(
   cluster: Cluster,
@@ -56,7 +57,7 @@ export async function learnMachines(
   const learn = async (signal: AbortSignal): Promise<void> => {
     for (let round = 1; ; round++) {
       const unreached = await catchUp(cluster, clock, signal).catch(() => undefined)
-      // A storage machine does not learn the names of the others, and the first release has none.
+      // Do not wait for names that never come: a storage machine gets none, and the oldest potluck publishes none.
       const areNamed =
         ledger.roleOf(members.self) === 'storage' ||
         current().every(
@@ -65,13 +66,13 @@ export async function learnMachines(
       if (typed.every(isKnown) || (unreached?.length === 0 && areNamed)) return
       await sleep(
         clock,
-        backOffMs(round, { firstMs: times.proofPollMs, mostMs: times.machineNamesFirstMs / 4 }),
+        backOffMs(round, { firstMs: times.proofPollMs, mostMs: nodeTimes.machineNamesFirstMs / 4 }),
         signal,
       )
     }
   }
-  // The lookup then reports what is still unknown.
-  await withDeadline(clock, times.machineNameWaitMs, 'asking for names', learn, { signal }).catch(() =>
+  // Ignore a timeout. The caller's lookup reports any machine that is still unknown.
+  await withDeadline(clock, nodeTimes.machineNameWaitMs, 'asking for names', learn, { signal }).catch(() =>
     signal?.throwIfAborted(),
   )
 }

@@ -1,15 +1,15 @@
-// The two circles of a cluster. Admins and members keep the readable records and pins; everybody keeps the vault, which holds the
-// encrypted groups of private folders. Each circle sees only its own members, so no component has to know about roles to avoid
-// a storage machine.
+// A circle is a filtered view of the cluster's members, and there are two. Admins and members keep the readable records
+// and pins; all machines keep the vault, which holds the encrypted groups of private folders. Each component sees only
+// the members of its circle, so it avoids storage machines without having to know about roles.
 
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
+import { viewOf } from '../../content/placement/ring.ts'
 import { type Member, type View, viewKey } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { Members } from '../../network/members/members.ts'
-import { viewOf } from '../../content/placement/ring.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { wasOnlyStorage } from '../../network/rights/state.ts'
 import type { LedgerSync } from '../../network/rights/sync.ts'
@@ -25,7 +25,7 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   const { members, ledger, sync } = deps
   const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
   const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
-  // A storage machine that was once a member may have voted or staged, and so counts like a forgotten one.
+  // A storage machine that was once a member may have voted or staged commits, so it is treated as a forgotten member.
   const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
   const readable = new Circle(
     deps,
@@ -33,7 +33,7 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
     (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
     isOutsider,
   )
-  // A member of an earlier release would be chosen to drive groups, and never do it.
+  // Treat a member of an earlier release as dead. Otherwise it would be chosen to coordinate groups, and never do it.
   const vault = new Circle(
     deps,
     () => true,
@@ -57,7 +57,10 @@ export class Circle {
   #view: { of: View; state: Ledger['state']; view: View } | undefined
   #toldKey: string
 
-  /** `isOutsider`: it has never been in the circle. Its claim is hidden too, since a claim without a member means a lost one. */
+  /**
+   * `isOutsider` is true for a peer that has never been in the circle. Its claim is hidden too, because a claim without
+   * a matching member would be taken for a lost member.
+   */
   constructor(
     deps: CirclesDeps,
     includes: (peer: PeerId) => boolean,
@@ -101,15 +104,15 @@ export class Circle {
     this.#toldKey = viewKey(this.#currentView())
   }
 
-  /** Something that the circle depends on has changed. */
+  /** Notifies the listeners. Call it when something that the circle depends on has changed. */
   refresh(): void {
     const key = viewKey(this.#currentView())
     const view = key !== this.#toldKey
     this.#toldKey = key
-    this.#listeners.tell({ view })
+    this.#listeners.emit({ view })
   }
 
-  /** The same object until it changes. */
+  /** Returns the same object for as long as the view is unchanged. */
   #currentView(): View {
     const { members, ledger } = this.#deps
     const [all, { state }] = [members.view(), ledger]

@@ -1,18 +1,18 @@
-// Where the components of a cluster meet: members, and the records that they keep for each other. It takes ports and opens no file
-// and no socket, so that production and simulation are wired alike.
+// Wires the components of a cluster: the members, the ledger and the replicated records. It takes ports and opens no
+// file or socket, so that production and simulation are wired alike.
 
 import { codeOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import { openRecords, type Records } from '../../content/records/records.ts'
+import { type Rules, realRules } from '../../content/records/rules.ts'
+import type { Permits } from '../../content/records/types.ts'
 import { CoreError } from '../../core/block.ts'
 import { openCalls } from '../../core/calls/calls.ts'
 import { membersOnly, restricted } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Admission, AnswerCall, Calls, Table } from '../../core/ports.ts'
 import { type Members, type MembersDeps, type MembersOptions, openMembers } from '../../network/members/members.ts'
-import { openRecords, type Records } from '../../content/records/records.ts'
-import { type Rules, realRules } from '../../content/records/rules.ts'
-import type { Permits } from '../../content/records/types.ts'
 import { Ledger, type LedgerLinks } from '../../network/rights/ledger.ts'
 import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
@@ -20,30 +20,30 @@ import { type Circle, openCircles } from './circles.ts'
 
 export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
   tables: { members: Table; records: Table }
-  /** Replaces rules of the records; only a test of the tests does. */
+  /** Replaces rules of the records. Only used to inject bugs that the tests must detect. */
   rules?: (real: Rules) => Rules
 }
 
 export interface ClusterOptions extends MembersOptions {
   /** Copies of each record. */
   copies: number
-  /** True if this peer came into a cluster that was there. */
+  /** True if this peer joined an existing cluster. */
   isInvited: boolean
 }
 
 export interface ClusterComponents extends AsyncDisposable {
-  /** Everybody, storage machines included. */
+  /** All members, including storage machines. */
   readonly members: Members
   readonly ledger: Ledger
-  /** Those who take part in readable records and pins, and those who take part in encrypted ones. */
+  /** The members that store readable records and pins, and the members that store encrypted ones. */
   readonly circles: Record<'readable' | 'vault', Circle>
   readonly records: Records
   readonly loops: readonly WorkerLoop[]
-  /** Opens the requests of a protocol that answers members alone. */
+  /** Registers a request protocol that only members may use. */
   readonly openCalls: ReturnType<typeof callsOf>
 }
 
-/** Opens both components and starts their background work. */
+/** Opens the members and the records, and starts their background work. */
 export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
   await using scope = new Scope()
   const { copies, isInvited } = options
@@ -67,7 +67,7 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
   return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }
 }
 
-/** The members and their rights alone. */
+/** Opens only the members and their rights, without the records. */
 export async function openMembership(
   ports: Omit<ClusterPorts, 'rules'>,
   { zone, capacity, presence }: MembersOptions,
@@ -77,11 +77,12 @@ export async function openMembership(
   const ledger = new Ledger({ ...ports, table: tables.members })
   const admission: Admission = {
     proof: (to) => ports.admission.proof(to),
-    // Noise has proven the identity and the network key. The proof is checked first all the same, since the keyring notes it.
+    // With roles, the ledger decides: Noise has already verified the identity and the network key. The proof is still
+    // checked first, because the keyring records the result.
     proves: (peer, proof) =>
       (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
   }
-  // A change of records is no reason to probe often: a request that fails starts a probe at once.
+  // Record writes do not count as activity here. They need no frequent probes, since a failed request starts one.
   const activity = ports.activities?.members
   const deps = { ...ports, activity, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
   let calls: Calls | undefined
@@ -92,7 +93,7 @@ export async function openMembership(
     member: (peer: PeerId) => members?.member(peer),
   }
   const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
-  // Before the members: a peer that is proven and does not speak it counts as outdated.
+  // Register the ledger protocol before opening the members: others treat a proven peer without it as outdated.
   if (admission.proof())
     calls = scope.use(
       await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),
@@ -130,7 +131,7 @@ export function callsAmong(
   const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
   const open = callsOf({ ...ports, network })
   return async ({ protocol, answer }) => {
-    // A stream stays open across a change of roles.
+    // Check on every call, because a stream stays open across a change of roles.
     const requireIncluded = (peer: PeerId): void => {
       if (!includes(peer)) throw new CoreError('NOT_ADMITTED', `the role of ${peer} does not allow this protocol`)
     }

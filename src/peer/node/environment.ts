@@ -1,23 +1,28 @@
 // The ports of a real peer: libp2p with the keys of its home, and this machine's file system.
 
+import { systemClock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import { describe, futurePath, makeFolders, readFolder, realPath } from '../../content/files/system/disk.ts'
 import { diskEvents } from '../../content/files/system/disk-events.ts'
+import type { Network } from '../../core/ports.ts'
+import { countEvicted } from '../../folders/disk/fs/evicted-count.ts'
 import { openDisk, requireDirectory } from '../../folders/disk/open-disk.ts'
 import type { StartOverPorts } from '../../folders/state/start-over.ts'
-import { bootstrapAddresses } from '../home/bootstrap.ts'
-import type { Config } from '../home/config.ts'
-import { noticeCopy } from '../home/copied.ts'
-import type { Home } from '../home/home.ts'
-import { makeReserve, withReserve } from '../home/reserve.ts'
-import { version } from '../home/version.ts'
 import { type HostOptions, openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import { newSecret } from '../../network/p2p/secrets/keys.ts'
 import { decodeSecrets } from '../../network/p2p/secrets/secrets.ts'
 import { serveHubPort } from '../../network/routing/hub-port.ts'
+import { bootstrapAddresses } from '../home/bootstrap.ts'
+import { readCertificate } from '../home/certificate.ts'
+import type { Config } from '../home/config.ts'
+import { noticeCopy } from '../home/copied.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Home } from '../home/home.ts'
+import { makeReserve, withReserve } from '../home/reserve.ts'
+import { version } from '../home/version.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline, type Environment, type Online, type OnlineDeps, type OnlinePorts } from './online.ts'
 import { visitorOf } from './recovery.ts'
@@ -35,6 +40,7 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
         ({ entries }) => entries.length > 0,
         () => false,
       ),
+    countEvicted: (path, options) => countEvicted(systemClock, path, options),
     isDirectory: async (path) => (await describe(path))?.isDirectory() === true,
     makeDirectory: makeFolders,
     visitor: visitorOf,
@@ -48,20 +54,22 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
   const secret =
     config.network === 'private' ? await readOrMake(home, 'cluster.key', () => newSecret(random)) : undefined
+  // Register the hub's protocol before listening, so that even the first peer to connect sees that this is a hub.
+  const beforeStart = async (network: Network): Promise<unknown> =>
+    config.hub && (await serveHubPort(network, deps.hubPort))
   const host = scope.use(
     await openHost(
-      { clock, random, log, activity: activities?.members, datastore: store.table('libp2p') },
+      { clock, random, log, activity: activities?.members, datastore: store.table('libp2p'), beforeStart },
       hostOptions(config, identity, secret),
     ),
   )
   await noticeCopy(deps)
-  if (config.hub) scope.defer(await serveHubPort(host.network, deps.hubPort))
   const begun = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
   const disk = { home: home.path, clock, random, log, begun }
   const ports: OnlinePorts & StartOverPorts = {
     ...{ ...deps, host, assemble },
     requireDirectory: (table, options) => requireDirectory({ ...disk, table }, options),
-    // Scans pause only where an unmounted disk, or a move of a directory above the folder, is reported.
+    // Idle folders may stop scanning only if the system reports unmounted disks and moved parent directories.
     openDisk: (parts, state, options) =>
       openDisk({ ...disk, ...parts, state }, { ...options, scansAlways: !deps.environment.diskEvents }),
   }
@@ -78,7 +86,21 @@ function hostOptions(config: Config, identity: Uint8Array, secret: Uint8Array | 
     upnp: config.upnp,
     announce: config.announce,
     rendezvous: config.rendezvous,
-    relay: { alwaysRelay: config.hub, relayRate: config['relay.rate'] },
+    relay: {
+      alwaysRelay: config.hub,
+      relayRate: config['relay.rate'],
+      relayPeers: config['relay.peers'],
+      relayConnections: config['relay.connections'],
+    },
+    proxies: config.proxies,
+    async certificate() {
+      const certificate = await readCertificate(config)
+      if (certificate) return certificate.pem
+      throw new NodeError(
+        'CONFIG_INVALID',
+        'TLS needs the settings tls.cert and tls.key; behind a reverse proxy, listen on /ws',
+      )
+    },
     version,
   }
 }

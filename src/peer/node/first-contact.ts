@@ -1,12 +1,12 @@
-// Connects a peer that has just joined with any machine of its invite, and says why if none answers. A hole through two NATs
-// can take longer than one dial, so with a rendezvous it dials again while that may still succeed.
+// Connects a peer that has just joined to any machine in its invite, and reports why if none answers. Hole punching
+// through two NATs can take longer than one dial, so rendezvous addresses are redialed while it may still succeed.
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
-import { NodeError } from '../home/errors.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import { rendezvousLimits } from '../../network/p2p/rendezvous/limits.ts'
+import { NodeError } from '../home/errors.ts'
 
 /** Throws JOIN_UNREACHED. */
 export async function connectToAny(

@@ -1,28 +1,29 @@
 // Wires the folders of a member to its records, exchange, pins, store and disks.
-// It decides nothing; the operations on folders are in src/operations/folders.
+// It decides nothing; the operations on folders are in src/peer/operations/folders.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
-import type { ActivityDeps } from '../../core/activities.ts'
-import type { Calls } from '../../core/ports.ts'
 import { measureDag, measureLaterDag } from '../../content/files/read/dag.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
-import { AllFolders } from '../../folders/registry/all-folders.ts'
+import { blockSpace, type DiskSpace } from '../../content/store/disk-space.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import type { PendingWrites } from '../../core/pending-writes.ts'
+import type { Calls } from '../../core/ports.ts'
 import { Conversions } from '../../folders/conversion/conversions.ts'
-import { Folders } from '../../folders/registry/folders.ts'
-import type { FoldersDeps } from '../../folders/registry/folders-deps.ts'
 import type { BeforeSnapshot } from '../../folders/open/open-folder.ts'
 import type { OpenDisk } from '../../folders/private/private-folder.ts'
 import { PrivateFolders } from '../../folders/private/private-folders.ts'
+import { AllFolders } from '../../folders/registry/all-folders.ts'
+import { Folders } from '../../folders/registry/folders.ts'
+import type { FoldersDeps } from '../../folders/registry/folders-deps.ts'
 import { FolderRecords } from '../../folders/registry/records.ts'
 import { Headroom } from '../../folders/space/headroom.ts'
-import type { Config } from '../home/config.ts'
 import { leftAsAdmin, levelIn } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import { blockSpace, type DiskSpace } from '../../content/store/disk-space.ts'
-import type { Store } from '../../content/store/open.ts'
+import type { Config } from '../home/config.ts'
 import type { Components } from './assemble.ts'
 import type { Observer } from './observer.ts'
 
@@ -30,10 +31,10 @@ export type BeforeFolderRename = (components: Components, from: string, to: stri
 
 interface FoldersPorts extends ActivityDeps {
   settings: () => Pick<Config, 'copies' | 'name' | 'bootstrap' | 'limit.upload' | 'limit.download'>
-  /** They are opened after the folders. */
+  /** The calls of the staging protocol. Undefined at first, because they are opened after the folders. */
   staging: () => Calls | undefined
   store: Store
-  onLetGo: () => void
+  onReleased: () => void
   home: { space(): Promise<DiskSpace> }
   openDisk: OpenDisk
   requireDirectory?: FoldersDeps['requireDirectory']
@@ -41,15 +42,16 @@ interface FoldersPorts extends ActivityDeps {
   beforeSnapshot?: BeforeSnapshot | undefined
   observer?: Observer | undefined
   clock: Clock
+  pendingWrites: PendingWrites
   random: Random
   log: Log
 }
 
-/** Opens the folders of this machine; undefined where there are no members to share any with. */
+/** Opens the folders of this machine. Undefined if it is not a member of a cluster. */
 export async function openFolders(deps: FoldersPorts, components: Components): Promise<AllFolders | undefined> {
-  const { store, home, onLetGo, settings, openDisk, beforeFolderRename, observer, clock, random, log } = deps
+  const { store, home, onReleased, settings, openDisk, beforeFolderRename, observer, clock, random, log } = deps
   if (components.members.standing !== 'member') return undefined
-  const headroom = new Headroom({ space: () => blockSpace({ home, store }), collect: onLetGo, store, clock, log })
+  const headroom = new Headroom({ ...deps, space: () => blockSpace({ home, store }), collect: onReleased })
   const ports = {
     store,
     headroom,
@@ -72,7 +74,8 @@ export async function openFolders(deps: FoldersPorts, components: Components): P
     isWriter: (id, peer) => !isPrivateId(id) || levelIn(ledger.state, id, peer) === 'write',
   }
   const table = store.table('folders')
-  // A clock that was ahead can date a conversion after its author's removal. The private folder in the ledger shows the true order.
+  // If its author's clock was ahead, a conversion to a private folder can be dated after the author's removal. It is
+  // still accepted if the ledger has that private folder, which proves that the conversion came first.
   const plainRecords = new FolderRecords(
     records,
     (author, atMs, to) =>

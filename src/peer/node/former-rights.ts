@@ -1,23 +1,24 @@
-// Keeps locked private folders readable after this machine has changed its cluster or its identity. It stores the ledgers that
-// name those folders, for recovery keys and kits, and this machine's own folder keys. They give no rights in the present cluster.
+// Keeps locked private folders readable after this machine has changed its cluster or its identity. It stores this
+// machine's keys for those folders, and the old ledgers, which recovery keys and kits need. Neither gives any rights in
+// the present cluster.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import { setOfKey } from '../../content/pins/group-keys.ts'
+import { lockRootPrefix } from '../../content/pins/locks/locks.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import type { NamedRoots } from '../../core/roots.ts'
-import type { Change } from '../home/change.ts'
-import { type Home, secretText } from '../home/home.ts'
-import { clusterTables, vaultPrefix } from '../home/tables.ts'
 import { envelopesOf } from '../../network/p2p/envelopes.ts'
 import { newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
 import { Ed25519Signer } from '../../network/p2p/signer.ts'
-import { setOfKey } from '../../content/pins/group-keys.ts'
-import { lockRootPrefix } from '../../content/pins/locks/locks.ts'
 import { KeyRing } from '../../network/rights/keys.ts'
 import { Ledger, type LedgerDeps, ledgerRows } from '../../network/rights/ledger.ts'
 import { folderIdOf } from '../../network/rights/statement.ts'
+import type { Change } from '../home/change.ts'
+import { type Home, secretText } from '../home/home.ts'
+import { clusterTables, vaultPrefix } from '../home/tables.ts'
 
 interface KeepingDeps {
   home: Home
@@ -53,8 +54,8 @@ export function openFormerRights(deps: LedgerDeps, roots: Pick<NamedRoots, 'name
   return ledgers
 }
 
-/** Adds what locked folders need to a join or leave. `successor`: the identity that the change writes, if it writes one. */
-export async function keepingRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
+/** Extends a join or leave to save the ledgers and keys of locked folders. `successor` is the new identity, if any. */
+export async function withFormerRights(deps: KeepingDeps, change: Change, successor?: Uint8Array): Promise<Change> {
   const { home, store, random } = deps
   const locked = lockedIn(store.pins)
   const identity = locked.size > 0 && (await home.readSecret('identity.key'))
@@ -67,7 +68,7 @@ export async function keepingRights(deps: KeepingDeps, change: Change, successor
   const rows = neededOf([present, ...former], locked).flatMap((ledger, at) =>
     ledgerRows(ledger.statements()).map(([row, bytes]): [string, Uint8Array] => [`${at}/${row}`, bytes]),
   )
-  // The keys are encrypted for the next identity, so making it cannot wait for the next start.
+  // The keys must be encrypted for the next identity, so it is generated now instead of at the next start.
   const made = change.files['identity.key'] === null ? newIdentity() : undefined
   for (const folder of locked) {
     const envelope = ring.envelopeFor(peerIdOf(made ?? successor ?? identity), folder, envelopes)

@@ -1,19 +1,14 @@
-// What joining a cluster, and leaving it, changes in a home. Nothing is changed here, except that a ticket is redeemed, for
-// which a new home gets its identity first.
+// Computes the changes that joining or leaving a cluster makes to a home directory; the caller applies them. The only
+// side effects here are redeeming a ticket, and creating the identity that a new peer needs for that.
 
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import type { Store } from '../../content/store/open.ts'
 import { nodesIn, underSetting } from '../../core/rendezvous.ts'
 import type { Role } from '../../core/rights.ts'
-import { publicBootstrap } from '../home/bootstrap.ts'
-import type { Change } from '../home/change.ts'
-import { mergeConfig, parseSetting, readSettings, settingsText } from '../home/config.ts'
-import { NodeError } from '../home/errors.ts'
-import { type Home, secretText } from '../home/home.ts'
-import { clusterTables } from '../home/tables.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import { identityFromSeed, newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
@@ -24,11 +19,16 @@ import { Ledger, ledgerRows } from '../../network/rights/ledger.ts'
 import { Graph } from '../../network/rights/resolve.ts'
 import { roleIn } from '../../network/rights/state.ts'
 import { decodeStatement } from '../../network/rights/statement.ts'
-import type { Store } from '../../content/store/open.ts'
+import { publicBootstrap } from '../home/bootstrap.ts'
+import type { Change } from '../home/change.ts'
+import { mergeConfig, parseSetting, readSettings, settingsText } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { type Home, secretText } from '../home/home.ts'
+import { clusterTables } from '../home/tables.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue } from './arriving.ts'
-import { keepingRights } from './former-rights.ts'
+import { withFormerRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
 
@@ -43,36 +43,36 @@ type Running = Pick<Online, 'components' | 'folders'> | undefined
 interface Joining {
   bootstrap: string[]
   change: Change
-  /** It is the cluster that this machine is in. */
+  /** The invite is from the cluster that this machine is already in. */
   isSame: boolean
   zone: string | undefined
-  /** The setting that this machine takes from the invite. */
+  /** The value of the `rendezvous` setting, if this machine adopts it from the invite. */
   rendezvous?: string | undefined
-  /** The role that this machine has kept, if the invite is for another. */
+  /** The existing role that this machine keeps, if the invite names a different role. */
   keptRole?: Role | undefined
 }
 
-/** Has this row from a join without a running peer until a member has said whether this machine was forgotten. */
+/** A join without a running peer writes this row. It stays until a member reports whether this peer was forgotten. */
 export const rejoinTable = 'rejoin'
 export const rejoinRow = 'due'
 
-/** `chosen`: a setting `rendezvous` that goes before config.json. */
+/** `chosen`: a value of the `rendezvous` setting that overrides config.json. */
 type JoinOptions = Abortable & { chosen?: string | undefined }
 
 /**
- * The key and the addresses of an invite become part of the home. Who belonged to another cluster is nothing to this
- * one; records of a peer that was alone come along. A peer that was forgotten is so for ever: its machine comes back as a new
- * one. `online` is the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER, and for a ticket
+ * Returns the change that stores an invite's key and addresses in the home directory. The members of a previous cluster
+ * are dropped; a peer that was alone keeps its records. A forgotten identity can never return, so its machine gets a
+ * new one. `online` is the running peer. Throws INVITE_INVALID, HOME_INVALID, IN_CLUSTER, and for a ticket
  * INVITE_REFUSED and JOIN_UNREACHED.
  */
-export async function joining(
+export async function planJoin(
   deps: JoinDeps,
   line: string,
   online: Running,
   { chosen, ...options }: JoinOptions = {},
 ): Promise<Joining> {
-  const { invite, rendezvous, isDeclined } = await readLine(deps.home, line, chosen)
-  // Before a ticket is used up.
+  const { invite, rendezvous, isDeclined } = await readInvite(deps.home, line, chosen)
+  // Validate the zone before a ticket is used up.
   if (invite.zone !== undefined) parseSetting('zone', invite.zone, 'the invite')
   const joined = await ('token' in invite
     ? withTicket(deps, invite, online, options)
@@ -94,17 +94,17 @@ export async function joining(
 }
 
 /**
- * The invite with the addresses that this machine may use. It takes the invite's `rendezvous` only if its user has never set
- * one. Throws INVITE_INVALID.
+ * Decodes an invite, keeping only the addresses that this machine may use. The invite's `rendezvous` is adopted only if
+ * the user has never set one. Throws INVITE_INVALID.
  */
-export async function readLine(
+export async function readInvite(
   home: Home,
   line: string,
   chosen: string | undefined,
 ): Promise<{ invite: Invite | Ticket; rendezvous: string | undefined; isDeclined: boolean }> {
   const invite = decodeInvite(line.trim())
   const setting = chosen ?? (await readSettings(home)).rendezvous
-  // A later release may add kinds of addresses.
+  // Ignore addresses that do not parse: a newer potluck may add other kinds.
   const further = invite.further?.filter(isAddress) ?? []
   const offered = nodesIn([...invite.addresses, ...further])
   const addresses = underSetting(invite.addresses, setting)
@@ -120,7 +120,7 @@ export async function readLine(
   }
 }
 
-/** `outdated`: it is from this machine's cluster, whose secret has been replaced since. */
+/** Which cluster an invite is from. `outdated`: this machine's cluster, but its secret has been replaced since. */
 export async function originOf(
   deps: JoinDeps,
   invite: Invite | Ticket,
@@ -144,7 +144,7 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
   if (!online && key.kind === 'member' && knowsOthers(deps)) joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
-  return { ...joined, change: await keepingRights(deps, joined.change) }
+  return { ...joined, change: await withFormerRights(deps, joined.change) }
 }
 
 async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, options: Abortable): Promise<Joining> {
@@ -161,7 +161,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
     if (!isSame) await requireNoPrivateFolders(own, options)
     if (becomesStorage && !isStorage) requireNoReadableContent(store)
   }
-  // Before the ticket is used up, and again once the issuer has shown its ledger.
+  // Check before the ticket is used up, and again once the issuer has sent its ledger.
   const seemsSame = components ? isRenewal(components, addresses) : knowsAny(deps, addresses)
   const isForgotten = components?.members.standing === 'forgotten' || ledger?.standingOf(self) === 'forgotten'
   const keepsRole = seemsSame && !isForgotten && (!ledger || ledger.roleOf(self) !== undefined)
@@ -170,7 +170,7 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   let redeemed = isForgotten ? undefined : await redeem(deps, ticket, { ...options, identity })
   if (!redeemed) {
     await check(seemsSame, ticket.role === 'storage')
-    // Derived, so that the same identity retries a single-use ticket after a crash.
+    // The new identity is derived, not random, so that a retry after a crash can still use a single-use ticket.
     identity = identityFromSeed(
       createHmac('sha256', present).update('potluck successor 1').update(ticket.token).digest(),
     )
@@ -185,10 +185,10 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   for (const bytes of isSame ? redeemed.statements : []) graph.add(decodeStatement(bytes))
   const role = isSame ? roleIn(graph.state, peerIdOf(identity)) : undefined
   const keptRole = role === ticket.role ? undefined : role
-  return { ...joined, keptRole, change: await keepingRights(deps, joined.change, identity) }
+  return { ...joined, keptRole, change: await withFormerRights(deps, joined.change, identity) }
 }
 
-/** A machine that stays in its cluster keeps its ledger, and gets the rest when it connects. */
+/** Builds a join's change. A machine that stays in its cluster keeps its ledger, and syncs it when it connects. */
 async function changeTo(
   home: Home,
   { secrets, statements }: Redeemed,
@@ -196,7 +196,7 @@ async function changeTo(
   isSame: boolean,
 ): Promise<Joining> {
   const settings = await readSettings(home)
-  // Peers of another cluster would refuse this one from now on.
+  // Drop the addresses of a previous cluster, whose peers would refuse this one from now on.
   const known = isSame ? mergeConfig({}, settings).bootstrap.filter((entry) => entry !== publicBootstrap) : []
   const bootstrap = [...new Set([...known, ...addresses, ...further])]
   const files: Change['files'] = {}
@@ -213,8 +213,8 @@ async function changeTo(
   }
 }
 
-/** The home forgets the cluster and what it knew and kept as a member. The next start makes a cluster of one. */
-export async function leaving(home: Home): Promise<Change> {
+/** Returns the change that deletes the cluster's secret and tables. The next start creates a cluster of one. */
+export async function planLeave(home: Home): Promise<Change> {
   const { bootstrap: _, ...settings } = await readSettings(home)
   return {
     files: { 'config.json': settingsText(settings), 'cluster.key': null },
@@ -222,7 +222,7 @@ export async function leaving(home: Home): Promise<Change> {
   }
 }
 
-/** Undefined if there is no key, or a damaged one: that is what a new line is for. */
+/** Reads `cluster.key`. Undefined if it is missing or does not decode, so that a new invite can replace it. */
 export async function secretsIn(home: Home): Promise<Secrets | undefined> {
   const kept = await home.readSecret('cluster.key')
   try {
@@ -245,7 +245,7 @@ async function identityOf(home: Home): Promise<Uint8Array> {
   return made
 }
 
-/** Undefined if it is empty. */
+/** This machine's ledger; undefined if it is empty. */
 async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | undefined> {
   if (online) {
     const { ledger, members } = online.components
@@ -257,7 +257,7 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
   return { ledger: new Ledger({ ...deps, table, signer }), self: signer.self, folders: undefined }
 }
 
-/** Without a running peer: whether the stored list of members has the peer at one of these addresses. */
+/** Whether one of these addresses belongs to a stored member. It works without a running peer. */
 function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
   const table = store.table(clusterTables.members)
   return addresses.some((address) => table.get(`entry/${address.split('/p2p/').at(-1)?.slice(0, 100)}`) !== undefined)

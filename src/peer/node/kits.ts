@@ -1,5 +1,6 @@
-// Which kits wait for a confirmation, and what the exclusion of a machine means for folders, recovery keys and kits.
-// A cluster without roles forgets machines outside the ledger, so this asks the members too. It reads only memory.
+// A recovery kit gets new folder keys only through its sponsors, the machines that created or confirmed it. This file
+// finds the kits that need a new confirmation, and the folders, recovery keys and kits affected by excluding a machine.
+// Without roles the ledger does not record forgotten machines, so the member list is consulted too. No I/O.
 import type { Rotated } from '../../api/cluster.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { foldersAwaiting, isOrphaned, kitIdOf } from '../../network/rights/kits.ts'
@@ -22,12 +23,12 @@ export function isUnconfirmed(parts: Parts, kit: Kit): boolean {
   return !kit.isRevoked && (isAlone || awaited(parts, kit).length > 0)
 }
 
-/** The folders that this machine reads, and for which the kit waits. */
+/** The folders that this machine reads and for which the kit still needs confirmation. */
 export function awaitedHere(parts: Parts, kit: Kit): string[] {
   return awaited(parts, kit).filter((folder) => levelIn(parts.ledger.state, folder, parts.members.self) !== 'none')
 }
 
-/** The private folders that these machines could read, and the kits that have lost a sponsor with them and now wait. */
+/** The private folders that the excluded machines could read, and the kits they sponsored that now need confirming. */
 export function affectedBy(components: Components, excluded: readonly PeerId[]): Pick<Rotated, 'folders' | 'kits'> {
   const { ledger, keys } = components
   const folders = [...ledger.state.folders].flatMap(([id, { readers, recovery }]) => {

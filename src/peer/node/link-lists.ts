@@ -1,5 +1,5 @@
-// Tells an admin what the links of this machine show of plain content, before it makes a folder private.
-// Their URLs, and links into private folders, are never sent.
+// The protocol by which an admin asks a member which unencrypted content its links expose, before making a folder
+// private. The links' URLs, and links into private folders, are never sent.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { limits } from '../../core/limits.ts'
@@ -30,7 +30,7 @@ export function answerLinkLists(rights: Pick<Rights, 'roleOf'>, links: () => Pla
   }
 }
 
-/** Undefined if it does not answer. */
+/** Asks `peer` for its links. Undefined if it does not answer. */
 export async function linksAt(
   calls: Calls,
   peer: PeerId,

@@ -1,13 +1,13 @@
-// Trying whether links open at an address: this machine does, and asks a few members to. Nobody gets to see what is there: whoever asks
-// says what the answer must be, and hears only whether it was.
+// Tests whether links are reachable at an address, from this machine and on behalf of other members. The requester
+// never sees the response: it sends the expected answer, and learns only whether the response matched.
 import { createHmac } from 'node:crypto'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { limits } from '../../core/limits.ts'
 import type { AnswerCall } from '../../core/ports.ts'
 import { flag, list, map, message, text } from '../../core/shapes.ts'
-import { times } from '../../core/times.ts'
 import { NodeError } from '../home/errors.ts'
+import { nodeLimits, nodeTimes } from './limits.ts'
 
 export const tryProtocol = '/potluck/links/1.0.0'
 
@@ -22,7 +22,7 @@ export const questions = message(
 )
 export const answers = message(list('list of answers', flag, limits.linkPlacesMax), { refuse })
 
-/** The only path that is ever asked for: nothing on a member's network does anything for it. */
+/** Only URLs of this form are fetched, so that a request cannot trigger an action on a member's local network. */
 const questionUrl = /^https?:\/\/[^/?#@]+(\/[\w.-]+)*\/link\/try\/[a-z2-7]{26}$/
 
 export interface TryDeps {
@@ -30,24 +30,24 @@ export interface TryDeps {
   clock: Clock
 }
 
-/** Tries for members what they ask. */
+/** Returns the handler that tests URLs for other members. */
 export function answerTries(deps: TryDeps): AnswerCall {
   let running = 0
   return async (request, _from, { signal }) => {
     const { urls, answer } = questions.decode(request)
-    if (running >= limits.linkTriesAtATime)
+    if (running >= nodeLimits.linkTriesAtATime)
       throw new NodeError('REQUEST_INVALID', 'this machine tries enough links now')
     running++
     try {
-      return answers.encode(await Promise.all(urls.map((url) => opens(deps, url, answer, signal))))
+      return answers.encode(await Promise.all(urls.map((url) => respondsWith(deps, url, answer, signal))))
     } finally {
       running--
     }
   }
 }
 
-/** Whether a URL gives this answer, and soon. */
-export async function opens({ fetch, clock }: TryDeps, url: string, answer: string, signal?: AbortSignal) {
+/** Whether a URL responds with `answer` before the timeout. */
+export async function respondsWith({ fetch, clock }: TryDeps, url: string, answer: string, signal?: AbortSignal) {
   if (!questionUrl.test(url)) return false
   const ask = async (signal: AbortSignal) => {
     const response = await fetch(url, { redirect: 'error', signal, headers: { accept: 'text/plain' } })
@@ -58,10 +58,10 @@ export async function opens({ fetch, clock }: TryDeps, url: string, answer: stri
     }
     return given.trimEnd() === answer
   }
-  return await withDeadline(clock, times.linkTryMs, `opening ${url}`, ask, { signal }).catch(() => false)
+  return await withDeadline(clock, nodeTimes.linkTryMs, `opening ${url}`, ask, { signal }).catch(() => false)
 }
 
-/** What the gateway answers to a question, so that whoever asks knows that it came here. */
+/** The gateway's response to a test request. It proves to the requester that the request reached this gateway. */
 export function answerTo(question: string, key: Uint8Array): string {
   return createHmac('sha256', key).update(question).digest('hex')
 }

@@ -1,44 +1,43 @@
-// The names of the cluster's machines, as their owners gave them. Each machine keeps a record of its own name, which counts only
-// if that machine wrote it: nobody can rename another. Names are for people; two machines may have the same, and nothing but
-// what people type is ever looked up by one.
+// The names that users have given to the cluster's machines. Each machine publishes its name in a record, which is
+// valid only if that machine wrote it, so no machine can rename another. Names need not be unique: they are only used
+// for display and to resolve user input.
 
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { backOffMs } from '../../base/backoff.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
+import type { Records } from '../../content/records/records.ts'
+import type { Found, Listed } from '../../content/records/types.ts'
 import { basicMachineName } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
-import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
-import { isMachineName } from '../home/config.ts'
 import type { Members } from '../../network/members/members.ts'
-import type { Records } from '../../content/records/records.ts'
-import type { Found, Listed } from '../../content/records/types.ts'
+import { isMachineName } from '../home/config.ts'
+import { nodeTimes } from './limits.ts'
 
 export interface MachinesDeps {
   members: Pick<Members, 'self' | 'standing' | 'members' | 'onChange'>
   records: Pick<Records, 'get' | 'put' | 'list' | 'watch'>
-  /** A storage machine can write only there. */
+  /** A storage machine can write records only in the vault. */
   vault?: () => { records: MachinesDeps['records'] } | undefined
   ledger?: Pick<Rights, 'roleOf'>
-  /** Keeps the names for when the owners of their records are away. */
+  /** Caches the names, so that they are known while the owners of their records are offline. */
   table: Table
 }
 
 export const machinePrefix = 'machine/'
-/** Older releases ignore a name with punctuation, so the main record has it without, and a second one has all of it. */
+/** Older releases ignore names with punctuation, so the main record omits it and a second record has the full name. */
 const fullSuffix = '/full'
 const nameRow = 'name/'
 
-/** What machines are called. */
 export type MachineNames = ReadonlyMap<PeerId, string>
 
-export class Machines extends WakeableWorker {
+export class MachineNameSync extends WakeableWorker {
   readonly name = 'names of machines'
-  /** All that are known, those of machines that are away or have left included. */
+  /** All known names, including those of machines that are offline or have left. */
   readonly names: MachineNames
   readonly #deps: MachinesDeps
   #own: string
@@ -61,7 +60,7 @@ export class Machines extends WakeableWorker {
     ]
   }
 
-  /** This machine has another name from now on. */
+  /** Renames this machine. The next step publishes the name. */
   rename(name: string): void {
     this.#own = name
     this.#names.set(this.#deps.members.self, name)
@@ -72,24 +71,24 @@ export class Machines extends WakeableWorker {
     return `this machine is called ${this.#own}; ${counted(this.#names.size - 1, 'other is', 'others are')} known by name`
   }
 
-  /** Tells the cluster what this machine is called, and reads what the others are. */
+  /** Publishes this machine's name and reads the names of the others. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const { members } = this.#deps
-    if (members.standing !== 'member') return { next: 'later', delayMs: times.machineNamesMostMs }
+    if (members.standing !== 'member') return { next: 'later', delayMs: nodeTimes.machineNamesMostMs }
     await this.#store()
     const { own, vault } = this.#records()
     if (own) await this.#tell(own, signal)
     await this.refresh(signal)
     if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
     await this.#store()
-    // A machine that has just come tells its name in a moment; one of an older release never does.
+    // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
     const isComplete = this.#isComplete()
     this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
-    const wait = { firstMs: times.machineNamesFirstMs, mostMs: times.machineNamesMostMs }
+    const wait = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
     return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
   }
 
-  /** Reads the names from all members. Returns those that did not answer. */
+  /** Reads the names from all members. Returns the members that did not answer. */
   async refresh(signal?: AbortSignal): Promise<PeerId[]> {
     const unreached: PeerId[] = []
     for (const records of new Set(Object.values(this.#records())))
@@ -102,7 +101,7 @@ export class Machines extends WakeableWorker {
     return unreached
   }
 
-  /** `own`: where this machine writes its name. */
+  /** The record instances that hold names. `own` is the one to which this machine writes its name. */
   #records(): Record<'own' | 'vault', MachinesDeps['records'] | undefined> {
     const { members, ledger, records } = this.#deps
     const isStorage = (peer: PeerId): boolean => ledger?.roleOf(peer) === 'storage'
@@ -115,7 +114,7 @@ export class Machines extends WakeableWorker {
     this.#stopWatchingVault?.()
   }
 
-  // Its name may be kept on others only, which nobody tells us of.
+  // Reads the names again when members change. A new name may be stored only on other machines, so `watch` misses it.
   #greet(): void {
     if (this.#isComplete()) return
     this.#looksInVain = 0
@@ -150,7 +149,7 @@ export class Machines extends WakeableWorker {
     const isNew = peer && !this.#names.has(peer)
     if (!peer || !name || peer === this.#deps.members.self) return
     if (isNew && this.#names.size >= limits.membersMax + limits.forgottenMax) return
-    // A machine that was forgotten and came back has the same name under another id: the one that is a member keeps it.
+    // A forgotten machine that rejoins has the same name under a new ID. The ID that is a member keeps the name.
     for (const [other] of [...this.#names].filter(([other, same]) => same === name && other !== peer)) {
       if (!this.#isMember(peer)) return
       if (!this.#isMember(other)) this.#names.delete(other)
@@ -171,7 +170,7 @@ export class Machines extends WakeableWorker {
     if (changes.length > 0) await table.write(changes)
   }
 
-  /** A full name that does not match the basic one is left over from before a rename. */
+  /** Records one spelling, and returns the name to show. A full name that does not match the basic one is stale. */
   #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
     const known = { ...this.#spellings.get(peer), [key.endsWith(fullSuffix) ? 'full' : 'basic']: spelling }
     this.#spellings.set(peer, known)
@@ -188,7 +187,7 @@ function storedNames(table: Table): Map<PeerId, string> {
   return new Map(Array.from(rows, ([row, name]) => [row.slice(nameRow.length) as PeerId, bytesToString(name)]))
 }
 
-/** Who is called what by a record; undefined if another machine wrote it. */
+/** The machine and the name in a record; undefined if another machine wrote it. */
 function nameIn({ key, siblings }: Pick<Found, 'key' | 'siblings'>): [peer: PeerId, name: string] | undefined {
   const peer = key.slice(machinePrefix.length).replace(fullSuffix, '') as PeerId
   const own = siblings.find(({ author, value }) => author === peer && value !== undefined)

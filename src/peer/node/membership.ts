@@ -1,30 +1,31 @@
-// What a peer does as a member of its cluster, step by step: telling who else is one, leaving with everything handed off,
-// and dropping one that is lost.
+// Operations on the members of a cluster: listing them, finding one by name, leaving after handing everything off,
+// forgetting a lost member, and replacing the secret.
 
 import type { MemberInfo, Rotated } from '../../api/cluster.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { ringOf } from '../../content/placement/ring.ts'
 import { isSameMachineName } from '../../core/input/names.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, lastDateMs } from '../../core/units.ts'
-import { NodeError } from '../home/errors.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
-import { ringOf } from '../../content/placement/ring.ts'
+import { NodeError } from '../home/errors.ts'
 import { requireMayBeForgotten } from './access/role-checks.ts'
 import type { Components } from './assemble.ts'
 import { affectedBy } from './kits.ts'
+import { nodeTimes } from './limits.ts'
 import { type MachineNames, machinePrefix } from './machines.ts'
 import type { Online } from './online.ts'
 
 type Cluster = Pick<Components, 'members' | 'pins' | 'ledger' | 'vault'>
 type Leaving = Cluster & Pick<Components, 'records'>
 /** The readable records and pins, or the vault. */
-type Keeping = Pick<Components, 'records' | 'pins'>
+type RecordsAndPins = Pick<Components, 'records' | 'pins'>
 
-/** Throws NO_MEMBER on a machine that is none. */
+/** Throws NO_MEMBER unless this machine is a member of a cluster. */
 export function requireMember<T extends Pick<Components, 'members'>>(components: T): T {
   const { standing } = components.members
   if (standing === 'none')
@@ -36,7 +37,7 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
   return components
 }
 
-/** All members, each asked how much it holds. */
+/** Lists all members, and asks the live ones how much they store. */
 export async function memberInfos(
   components: Cluster,
   names: MachineNames,
@@ -45,7 +46,7 @@ export async function memberInfos(
   const { members, ledger } = components
   const roleOf = (peer: PeerId) => (ledger.hasRoles ? { role: ledger.roleOf(peer) } : {})
   const seenOf = ({ peer, liveness }: Member): Pick<MemberInfo, 'lastSeen'> => {
-    // To the minute, so that the list of those who are here does not change all the time.
+    // Rounded to the minute, so that the entries of live members do not change with every call.
     const atMs = liveness === 'alive' ? Math.floor(clock.nowMs() / 60_000) * 60_000 : lastSeen?.get(peer)
     return atMs === undefined ? {} : { lastSeen: new Date(Math.min(atMs, lastDateMs)).toISOString() }
   }
@@ -67,7 +68,7 @@ export async function memberInfos(
     addresses: member.addresses,
     trouble: member.trouble && sentenceOfTrouble(member.trouble),
   }))
-  // They have redeemed an invite, and hold its rights.
+  // Machines that have redeemed an invite but never connected are listed too, because they already have its rights.
   const unseen = ledger.admitted().filter((peer) => !members.member(peer))
   return [
     ...(await Promise.all(infos)),
@@ -85,7 +86,7 @@ const neverSeen = {
   share: 0,
 } as const
 
-/** Null if it does not say. Who is not alive is not asked. */
+/** `used` is null if the member does not answer. Members that are not alive are not asked. */
 async function spaceOf(
   { members, pins, ledger, vault }: Cluster,
   { peer, state, liveness }: Member,
@@ -100,7 +101,7 @@ async function spaceOf(
       usedBytes: used,
       freeBytes: free,
       storedBytes: stored,
-    } = await withDeadline(clock, times.usedBytesMs, `asking ${peer}`, ask, options)
+    } = await withDeadline(clock, nodeTimes.usedBytesMs, `asking ${peer}`, ask, options)
     return { used, ...(free !== undefined && { free }), ...(stored !== undefined && { stored }) }
   } catch {
     options.signal?.throwIfAborted()
@@ -109,13 +110,13 @@ async function spaceOf(
 }
 
 export interface LeaveOptions extends LongOptions {
-  /** Runs after the refusals, before anything is handed off. */
+  /** Runs after the checks that can refuse the leave, before anything is handed off. */
   prepare?: ((signal: AbortSignal) => Promise<void>) | undefined
 }
 
 /**
- * Hands everything off, then leaves. Ends early only by the signal; the member then stays `leaving` and goes on handing off.
- * Throws NO_HEIR.
+ * Hands everything off, then leaves. There is no timeout. If the signal aborts, the member stays `leaving` and
+ * continues the handoff in the background. Throws NO_HEIR.
  */
 export async function leaveCluster(
   cluster: Leaving,
@@ -125,11 +126,11 @@ export async function leaveCluster(
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  // Without a ledger it is open only for the locks of a former cluster, and no other member has one.
+  // With an empty ledger, the vault is open only for the locks of a former cluster, and no other member has a vault.
   const vault = ledger.isEmpty ? undefined : cluster.vault()
-  // Its own 'left' is signed last, so after a crash there is nothing more to hand off.
+  // This machine signs its 'left' statement last. If that exists, the handoff was completed before a crash.
   const isDone = ledger.standingOf(members.self) === 'left'
-  const parts: Keeping[] = []
+  const parts: RecordsAndPins[] = []
   const readers = others.filter(({ peer }) => !isStorage(peer))
   if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
   if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
@@ -142,15 +143,15 @@ export async function leaveCluster(
 }
 
 async function handOff(
-  { members, records, pins }: Keeping & Pick<Components, 'members'>,
+  { members, records, pins }: RecordsAndPins & Pick<Components, 'members'>,
   clock: Clock,
   { signal, onProgress }: LongOptions,
 ): Promise<void> {
   const partitions = { total: 0, left: () => records.status().partitionsToHandOver }
   const bytes = { total: 0, left: () => pins.bytesToHandOver() }
-  // What others had when this began may be lost by now.
+  // Ask for fresh proofs at the end: copies that others had when the handoff began may have been lost since.
   while (!(records.drained() && pins.drained() && (await pins.proveDrained({ signal })))) {
-    // What others have not noticed yet comes on top later.
+    // The totals can grow as the other members learn that this one is leaving.
     for (const each of [partitions, bytes]) each.total = Math.max(each.total, each.left())
     const done = ({ total, left }: typeof bytes) => ({ done: total - left(), total })
     const absent = members.members().filter(({ state, liveness }) => state === 'joined' && liveness === 'dead')
@@ -176,11 +177,11 @@ async function handOff(
   }
 }
 
-// Whoever begins to leave owns nothing any more: without anybody to hand to, all that it holds would be out of reach. False if there
-// is nobody and nothing to hand over.
-function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boolean {
+// True if another member can take over. If none can, returns false when there is nothing to hand off, and otherwise
+// throws NO_HEIR: a leaving member no longer owns any keys, so its data would become unreachable.
+function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[]): boolean {
   const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
-  // What a machine is called is of no use to anybody without it.
+  // Records of machine names do not count: a name is useless once its machine is gone.
   const holdsRecords =
     records.status().keys > 0 && [...records.local()].some(({ key }) => !key.startsWith(machinePrefix))
   const holds = holdsRecords || pins.summary().pins > 0
@@ -195,7 +196,7 @@ function findHeirs({ records, pins }: Keeping, others: readonly Member[]): boole
   )
 }
 
-/** Throws REQUEST_INVALID for this peer itself and for a peer that is no member, and ROLE_REFUSED. */
+/** Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED. */
 export async function forgetMember(
   { components, machines, folders }: Online,
   given: string,
@@ -216,7 +217,7 @@ export async function forgetMember(
   return { peerId: peer }
 }
 
-/** Makes a new secret. Who is excluded is shut out and forgotten. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
+/** Replaces the secret and forgets the excluded machines. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
 export async function rotateSecret(
   { rotations, components, host, machines, folders }: Online,
   exclude: readonly string[],
@@ -226,7 +227,8 @@ export async function rotateSecret(
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
   if (excluded.length === 0)
     requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
-  // Before they are cut off: so they hear of it themselves, and nobody takes them for members that missed the new secret.
+  // Forget them before cutting them off, so that they learn of it, and others do not treat them as members that merely
+  // missed the new secret.
   const { members, ledger } = components
   for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
   const rotated = await rotations.rotate({ exclude: excluded }, { signal })
@@ -236,7 +238,8 @@ export async function rotateSecret(
   return { ...rotated, ...affectedBy(components, excluded) }
 }
 
-// Members of the release of December 2026 would refuse each other from the second rotation on, until the first secret ends.
+// Refuses a second rotation while an earlier secret is still valid and two or more members run the potluck of December
+// 2026. Those members would reject each other until the earlier secret expires.
 function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
   const endMs = Math.max(...previous.map(({ untilMs }) => untilMs))
   if (older.length < 2 || endMs <= nowMs) return
@@ -246,7 +249,7 @@ function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[],
   )
 }
 
-/** Whom a rotation shall shut out: a member, or one that was, which still has the secret. Throws REQUEST_INVALID. */
+/** Finds a machine to exclude: a member, or a former member, which still has the secret. Throws REQUEST_INVALID. */
 function excludable(components: Components, names: MachineNames, given: string): PeerId {
   const { members, ledger } = components
   const isGone = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) === 'left'
@@ -256,14 +259,14 @@ function excludable(components: Components, names: MachineNames, given: string):
   return gone ?? admittedNamed(components, names, given)
 }
 
-/** As `memberNamed`, and by its PeerId also a machine that is admitted and has never connected. */
+/** Like `memberNamed`, but a PeerId also finds a machine that is admitted and has never connected. */
 export function admittedNamed({ members, ledger }: Components, names: MachineNames, given: string): PeerId {
   const isMeant = (peer: PeerId) => given.length >= 6 && peer.endsWith(given)
   const [peer, ...others] = ledger.admitted().filter(isMeant)
   return peer && others.length === 0 && !members.member(peer) ? peer : memberNamed(members, names, given).peer
 }
 
-/** By its PeerId or the end of it, or by the name of the machine. Throws REF_NOT_FOUND, and REQUEST_INVALID where several are called like this. */
+/** Finds a member by PeerId, PeerId suffix or name. Throws REF_NOT_FOUND, or REQUEST_INVALID if several match. */
 export function memberNamed(members: Components['members'], names: MachineNames, given: string): Member {
   const isMeant = ({ peer }: Member) =>
     peer === given || (given.length >= 6 && peer.endsWith(given)) || names.get(peer) === given
@@ -278,15 +281,15 @@ export function memberNamed(members: Components['members'], names: MachineNames,
     const peers = known.map(({ peer }) => peer).join(' and ')
     throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': say which, ${peers}`)
   }
-  // A name arrives after its machine has become a member.
+  // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
   const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
   throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; 'potluck members' shows all of them`)
 }
 
 /**
- * True if one of the addresses is of a member that is known here: the line is of this cluster, and only its secret is another.
- * A peer of another cluster must leave it first: what its members count on this peer for would be gone. Throws IN_CLUSTER.
+ * True if one of an invite's addresses belongs to a known member: the invite is from this cluster, with another secret.
+ * Otherwise throws IN_CLUSTER if there are other members. They rely on this peer's copies, so it must leave first.
  */
 export function isRenewal({ members }: Components, addresses: readonly string[]): boolean {
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')

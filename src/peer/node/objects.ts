@@ -1,21 +1,21 @@
-// Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, whether or not it
-// serves S3 itself.
+// Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, which
+// means that it keeps a temporary copy of their new content, whether or not it serves S3 itself.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
+import type { Store } from '../../content/store/open.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Calls } from '../../core/ports.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { registerPrefix } from '../../folders/commits/register.ts'
 import { Staging, stageAnswers, stageRequests, stagingProtocol } from '../../folders/commits/staging.ts'
 import { ObjectFolders } from '../../folders/objects/object-folders.ts'
-import type { Config } from '../home/config.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { isAuthorIn } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { Store } from '../../content/store/open.ts'
+import type { Config } from '../home/config.ts'
 import type { Components } from './assemble.ts'
 
 export interface ObjectsDeps {
@@ -24,7 +24,7 @@ export interface ObjectsDeps {
   folders: AllFolders
   settings: () => Pick<Config, 'copies' | 'limit.upload' | 'limit.download' | 'lock.max'>
   diskFreeBytes: () => Promise<number>
-  onLetGo: () => void
+  onReleased: () => void
   clock: Clock
   random: Random
   log: Log
@@ -38,7 +38,7 @@ export async function openObjects(
   const { records, ledger, circles, exchange, pins } = components
   const isAuthor = (id: string, peer: PeerId): boolean => !isPrivateId(id) || isAuthorIn(ledger.state, id, peer)
   const common = { ...deps, records, isAuthor, passed: pins.passed, membership: circles.readable.membership }
-  // A machine with the whole folder holds it whatever its capacity.
+  // A machine that keeps the whole folder stores its content regardless of `capacity`, so only the disk limits it.
   const isWhole = (id: string): boolean =>
     folders.all().some(({ ids, state }) => ids.includes(id) && state.roots.keeps === 'all')
   const staging = scope.use(
@@ -73,7 +73,7 @@ export async function openObjects(
   return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
 }
 
-/** The registers of all folders, also of private ones that this machine cannot read. */
+/** The record keys of the commit registers of all folders, including private ones that this machine cannot read. */
 export async function registerKeys(
   { components, folders }: { components: Components; folders?: AllFolders | undefined },
   options: Abortable,

@@ -1,4 +1,5 @@
-// How the online part of a peer reaches the monitor of problems, which outlives it, and how alerts leave the machine.
+// The interface through which the online part of a peer notifies the problem monitor, and the ports through which
+// alerts are delivered. The monitor keeps running while the online part is closed and reopened.
 import type { ProblemKind } from '../../api/alerts.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { AnswerCall } from '../../core/ports.ts'
@@ -10,7 +11,7 @@ export interface Observer {
   /** The settings have changed, the online part has been opened, or something has failed or recovered. */
   wake(): void
   membersChanged(): void
-  /** A folder has another state, has paused or has resumed. It may be called many times a second. */
+  /** A folder has changed its state, paused or resumed. This may be called many times a second. */
   folderChanged(): void
   /** Answers `problemsProtocol`. */
   answer: AnswerCall
@@ -32,17 +33,17 @@ export interface Alert {
   at: string
 }
 
-/** `unavailable`: this machine has no desktop. `unseen`: nobody is at it now. */
+/** `unavailable`: this machine has no desktop. `unseen`: no user is at the desktop now. */
 export type Delivered = 'sent' | 'unavailable' | 'unseen'
 
-/** Errors must not contain the URL. */
+/** Delivers alerts. Errors must not contain the URL, which may include a secret. */
 export interface AlertPorts {
   post(url: string, alert: Alert, options: Abortable & { format: AlertFormat }): Promise<void>
   heartbeat(url: string, options: Abortable): Promise<void>
   notify(alert: Alert, options: Abortable): Promise<Delivered>
   /**
-   * The addresses of this machine except loopback and link-local ones, each with its prefix length and, where that is known, the
-   * hardware address of its router: 192.168.1.7/24/02:00:5e:10:00:01.
+   * The addresses of this machine except loopback and link-local ones, each with its prefix length and, where that is
+   * known, the hardware address of its router: 192.168.1.7/24/02:00:5e:10:00:01.
    */
   networks(): string[]
 }

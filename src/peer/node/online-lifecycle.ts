@@ -1,6 +1,7 @@
-// The online part of a peer, and the cluster that it belongs to. Joining, leaving and replacing the secret take turns, and the
-// online part is opened anew with what they leave: when that fails, all is put back and opened as it was; and when even that
-// fails it is tried again until it works, so that a peer which runs is never offline for good.
+// Owns the online part of a peer and its settings. Joining, leaving and replacing the secret run one at a time, and a
+// join or leave reopens the online part. If a join fails to reopen it, the change is rolled back. If the peer still
+// cannot go online, it retries until it can, so that a running peer never stays offline.
+
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
 import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -10,7 +11,10 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
 import { times } from '../../core/times.ts'
-import { changeHome, finishChange, wayBack, writeDown } from '../home/change.ts'
+import { parseAddress } from '../../network/p2p/addresses.ts'
+import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
+import { publicBootstrap } from '../home/bootstrap.ts'
+import { changeHome, finishChange, inverseChange, journalChange } from '../home/change.ts'
 import {
   type Config,
   type ConfigKey,
@@ -22,37 +26,39 @@ import {
 } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
 import { NodeError } from '../home/errors.ts'
-import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
+import { clusterTables } from '../home/tables.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
 import { connectToAny } from './first-contact.ts'
-import { keepingRights } from './former-rights.ts'
-import { joining, leaving, originOf, readLine, rejoinRow, rejoinTable } from './join.ts'
+import { withFormerRights } from './former-rights.ts'
+import { originOf, planJoin, planLeave, readInvite, rejoinRow, rejoinTable } from './join.ts'
+import { HubList, isAddressOf } from './known-hubs.ts'
+import { nodeTimes } from './limits.ts'
 import { type LeaveOptions, leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
 
-export class Belonging implements AsyncDisposable {
+export class OnlineLifecycle implements AsyncDisposable {
   readonly #deps: OnlineDeps
   readonly #stop = new AbortController()
   readonly #appliers = new Map<ConfigKey, (config: Config) => unknown>()
-  /** Each with the function that detaches it from the present online part. */
+  /** The callbacks given to `follow`, each with the function that detaches it from the current online part. */
   readonly #followers = new Map<(online: Online) => () => void, (() => void) | undefined>()
   #config: Config
   #online: Online | undefined
-  /** Ends with the online part. */
+  /** Aborted when the online part closes. */
   #session = new AbortController()
   #last: Promise<unknown> = Promise.resolve()
-  /** How to go online again, while that has failed, and why it has. */
-  #wayOnline: (() => Promise<void>) | undefined
+  /** While going online keeps failing: the function to retry, and its last error message. */
+  #reopen: (() => Promise<void>) | undefined
   #failure: string | undefined
-  /** What `capacity` is unless it is set. */
+  /** The value of `capacity` if the user has not set it. */
   #defaultCapacity: number
 
   constructor(deps: OnlineDeps, config: Config) {
     this.#deps = deps
     this.#config = config
     this.#defaultCapacity = this.#capacityOfDisks()
-    // A removal can end in the background.
+    // The removal of a disk can finish in the background.
     deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
   }
 
@@ -66,7 +72,9 @@ export class Belonging implements AsyncDisposable {
     this.#appliers.set(key, apply)
   }
 
-  /** Calls `attach` with the online part, now and whenever it is opened again, until the returned function is called. */
+  /**
+   * Calls `attach` with the online part, now and whenever it is opened again, until the returned function is called.
+   */
   follow(attach: (online: Online) => () => void): () => void {
     this.#followers.set(attach, this.#online && attach(this.#online))
     return () => {
@@ -84,16 +92,16 @@ export class Belonging implements AsyncDisposable {
     return visibleAfterJoin(this.#deps.store)
   }
 
-  /** The same, and what third parties would learn if the line turns the rendezvous on. Throws INVITE_INVALID. */
+  /** `visible`, plus what third parties would learn if the invite turns the rendezvous on. Throws INVITE_INVALID. */
   async preview(line: string | undefined): Promise<JoinPreview> {
     if (!line) return this.visible
-    const { invite, rendezvous: nodes } = await readLine(this.#deps.home, line, this.#chosenRendezvous)
+    const { invite, rendezvous: nodes } = await readInvite(this.#deps.home, line, this.#chosenRendezvous)
     const storage = 'role' in invite && invite.role === 'storage'
     const origin = await originOf(this.#deps, invite, this.#online)
     return { ...this.visible, origin, ...(storage && { storage }), ...(nodes && { disclosure: disclosureOf(nodes) }) }
   }
 
-  /** Undefined if the rendezvous is off, unless this peer was opened with that choice. */
+  /** The `rendezvous` setting, or undefined if it is 'off' and no flag set it, since that may be just the default. */
   get #chosenRendezvous(): string | undefined {
     const { rendezvous } = this.#config
     return rendezvous !== 'off' || this.#deps.flags?.rendezvous !== undefined ? rendezvous : undefined
@@ -111,24 +119,27 @@ export class Belonging implements AsyncDisposable {
     this.#online = await this.#deps.environment.openOnline(this.#deps, config)
     this.#config = config
     this.#session = new AbortController()
-    this.#wayOnline = undefined
+    this.#reopen = undefined
     this.#failure = undefined
     for (const attach of this.#followers.keys()) this.#followers.set(attach, attach(this.#online))
     this.#deps.observer?.wake()
   }
 
-  /** Throws INVITE_INVALID, INVITE_REFUSED, IN_CLUSTER, JOIN_UNREACHED, and what kept the peer from opening with the line. */
+  /** Throws INVITE_INVALID, INVITE_REFUSED, IN_CLUSTER, JOIN_UNREACHED, or any error from reopening the peer. */
   join(line: string, { signal }: Abortable): Promise<Joined> {
     return this.#inTurn({ signal }, async () => {
       const joined = await this.#joinOnce(line, { signal })
       if (!joined.connected || (await this.#isWelcome(joined.bootstrap, { signal })) !== false)
         return await this.#arrived(joined, { signal })
-      // Only now has it heard that it was shut out or forgotten: its machine comes back as a new member.
+      // This peer has just learned that it was excluded or forgotten, so it joins again with a new identity.
       return await this.#arrived({ ...joined, ...(await this.#joinOnce(line, { signal })) }, { signal })
     })
   }
 
-  /** Does for a join without a running peer what `join` does once it is connected. It goes on in the background if nobody answers. */
+  /**
+   * Completes a join that was made while no peer was running: asks whether this machine was forgotten, and if so joins
+   * again with a new identity. Keeps trying in the background while no member answers.
+   */
   async finishJoin(attempt = 1): Promise<void> {
     const { store, clock, log } = this.#deps
     const [table, { signal }] = [store.table(rejoinTable), this.#stop]
@@ -152,7 +163,7 @@ export class Belonging implements AsyncDisposable {
       .catch(() => {})
   }
 
-  /** Adds who is there, and which folders got other names. If the members do not answer now, that happens later. */
+  /** Adds the other members and the renamed folders to the result. If no member answers, folders are renamed later. */
   async #arrived(joined: Joined, { signal }: Abortable): Promise<Joined> {
     const { folders, components } = this.#online ?? {}
     if (!joined.visible || !folders || !components) return joined
@@ -165,7 +176,7 @@ export class Belonging implements AsyncDisposable {
 
   async #joinOnce(line: string, { signal }: Abortable): Promise<Joined> {
     const options = { signal, chosen: this.#chosenRendezvous }
-    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = await joining(
+    const { bootstrap, change, isSame, zone, rendezvous, keptRole } = await planJoin(
       this.#deps,
       line,
       this.#online,
@@ -173,13 +184,13 @@ export class Belonging implements AsyncDisposable {
     )
     const visible = isSame ? keptRole && { keptRole } : { visible: this.visible }
     const placed = { ...(zone !== undefined && { zone }), ...(rendezvous !== undefined && { rendezvous }) }
-    if (!this.#online && !this.#wayOnline) {
+    if (!this.#online && !this.#reopen) {
       await changeHome(this.#deps, change)
       return { bootstrap, connected: false, ...placed, ...visible }
     }
     const before = this.#config
     await this.#close()
-    const back = await wayBack(this.#deps, change)
+    const back = await inverseChange(this.#deps, change)
     try {
       await changeHome(this.#deps, change)
       await this.open(mergeConfig({ ...before, ...placed, network: 'private', bootstrap }, {}))
@@ -194,13 +205,13 @@ export class Belonging implements AsyncDisposable {
     return { bootstrap, connected: true, ...placed, ...visible }
   }
 
-  /** False if the cluster says that this peer was forgotten. Undefined if nobody says anything in time. */
+  /** False if the cluster has forgotten this peer. Undefined if no member answers in time. */
   async #isWelcome(bootstrap: readonly string[], { signal }: Abortable): Promise<boolean | undefined> {
     const { members } = this.need().components
     const inviting = bootstrap.flatMap((address) => /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? []) as PeerId[]
     const { clock } = this.#deps
     const untilMs = clock.monotonicMs() + times.welcomeMs
-    // The next command may run on the inviter, and name this machine.
+    // Exchange member lists now, because the user's next command may run on the inviter and refer to this machine.
     const introduce = (peer: PeerId): Promise<boolean> =>
       withDeadline(clock, times.welcomeMs, 'joining', (signal) => members.compareWith(peer, { signal }), {
         signal,
@@ -216,13 +227,13 @@ export class Belonging implements AsyncDisposable {
     return members.standing === 'forgotten' ? false : undefined
   }
 
-  /** Others may have their turn while everything is handed off. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
+  /** The handoff does not block other operations of this class. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
   async leave({ signal, onProgress, prepare }: LeaveOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
     const peerId = components.members.self
     await requireMayLeave({ ...components, folders: online.folders }, { signal })
-    // Only for the report: leaving does not depend on it.
+    // Count the pins that will lack copies. This is only for the result, so a failure does not prevent leaving.
     const short = await components.pins.preview({ kind: 'leave', peer: peerId }, { signal }).then(
       ({ short }) => short,
       () => 0,
@@ -239,11 +250,11 @@ export class Belonging implements AsyncDisposable {
     }
     return await this.#inTurn({}, async () => {
       session.throwIfAborted()
-      const change = await keepingRights(this.#deps, await leaving(this.#deps.home))
+      const change = await withFormerRights(this.#deps, await planLeave(this.#deps.home))
       await this.#close()
       const before = this.#config
-      // Once it is written down there is no way back: the others have taken over.
-      const failure = await writeDown(this.#deps.home, change).catch((error: Error) => error)
+      // Once the change is on disk it is never rolled back, because the other members have taken over.
+      const failure = await journalChange(this.#deps.home, change).catch((error: Error) => error)
       await this.#return(async () => {
         await finishChange(this.#deps)
         await this.open(failure ? before : mergeConfig({ ...before, bootstrap: [] }, {}))
@@ -264,9 +275,13 @@ export class Belonging implements AsyncDisposable {
     if (value === undefined) return this.#show(key)
     return this.#inTurn({}, async () => {
       const set = { [key as ConfigKey]: parseSetting(key as ConfigKey, value) }
+      // Validate addresses now: an invalid one would make the next start fail.
+      if (key === 'listen' || key === 'announce' || key === 'bootstrap')
+        for (const text of set[key] as string[]) if (key !== 'bootstrap' || text !== publicBootstrap) parseAddress(text)
+      if (key === 'bootstrap') return await this.#setBootstrap(set[key] as string[])
       if (configKeys[key as ConfigKey].atOnce) {
         const config = mergeConfig(set, this.#config)
-        // What cannot be in force is not kept either.
+        // Apply the value before saving it, so that a rejected value is not saved.
         await this.#appliers.get(key as ConfigKey)?.(config)
         await this.#online?.change(config)
         this.#config = config
@@ -276,7 +291,41 @@ export class Belonging implements AsyncDisposable {
     })
   }
 
-  /** Lets `capacity` follow the disks, unless it is set. */
+  /** Stops dialing a non-member hub, given by its address, peer ID or ID suffix. Undefined if there is no such hub. */
+  forgetHub(given: string): Promise<{ peerId: PeerId; hub: true }> | undefined {
+    const { knownHubs, components } = this.need()
+    const hub = knownHubs
+      .wanted()
+      .find(({ peer }) => given.length >= 6 && (peer.endsWith(given) || given.endsWith(`/p2p/${peer}`)))
+    if (!hub || components.members.member(hub.peer)) return undefined
+    const isOther = (address: string): boolean =>
+      !isAddressOf(address, hub) && !address.includes(`/${hub.peer}/p2p-circuit`)
+    return this.#inTurn({}, async () => {
+      const { bootstrap = [] } = await this.#show('bootstrap')
+      await this.#setBootstrap(bootstrap.filter(isOther), this.#config.bootstrap.filter(isOther))
+      return { peerId: hub.peer, hub: true }
+    })
+  }
+
+  get #hubs(): HubList {
+    return new HubList(this.#deps.store.table(clusterTables.members), this.#config.network)
+  }
+
+  /**
+   * `bootstrap` may include remembered hubs, because `config bootstrap` shows them; they are not saved in the setting.
+   * `dialed` lists the addresses that the running peer keeps dialing, which can differ if a flag has set them.
+   */
+  async #setBootstrap(bootstrap: readonly string[], dialed = bootstrap): Promise<Partial<Config>> {
+    const { home } = this.#deps
+    const { bootstrap: before = [] } = await readSettings(home)
+    const remembered = this.#hubs.shownWith(before).slice(before.length)
+    await configure(home, 'bootstrap', bootstrap.filter((address) => !remembered.includes(address)).join(' '))
+    await this.#hubs.retain(bootstrap)
+    this.#online?.knownHubs.retain(dialed)
+    return { bootstrap }
+  }
+
+  /** Recomputes `capacity` from the store's disks, unless the user has set it. */
   followDisks(): Promise<void> {
     return this.#inTurn({}, async () => {
       const [before, capacity] = [this.#defaultCapacity, this.#capacityOfDisks()]
@@ -296,7 +345,8 @@ export class Belonging implements AsyncDisposable {
 
   async #show(key: string | undefined): Promise<Partial<Config>> {
     const { home, store } = this.#deps
-    const shown = await configure(home, key)
+    const stored = await configure(home, key)
+    const shown = { ...stored, ...(stored.bootstrap && { bootstrap: this.#hubs.shownWith(stored.bootstrap) }) }
     if (shown.capacity === undefined || !store.disks.areUsed) return shown
     return { ...shown, capacity: (await readSettings(home)).capacity ?? this.#capacityOfDisks() }
   }
@@ -328,12 +378,12 @@ export class Belonging implements AsyncDisposable {
     await online?.[Symbol.asyncDispose]()
   }
 
-  /** Goes online this way, now or as soon as it works. */
-  async #return(wayOnline: () => Promise<void>): Promise<void> {
+  /** Runs `reopen`. If that fails, retries it in the background until it succeeds. */
+  async #return(reopen: () => Promise<void>): Promise<void> {
     try {
-      await wayOnline()
+      await reopen()
     } catch (error) {
-      this.#wayOnline = wayOnline
+      this.#reopen = reopen
       const why = sentenceOf(error)
       if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and tries again: ${why}`)
       this.#failure = why
@@ -342,11 +392,11 @@ export class Belonging implements AsyncDisposable {
   }
 
   async #tryAgain(): Promise<void> {
-    const way = this.#wayOnline
-    await sleep(this.#deps.clock, times.onlineRetryMs, this.#stop.signal)
-    // Unless somebody has joined a cluster meanwhile.
+    const pending = this.#reopen
+    await sleep(this.#deps.clock, nodeTimes.onlineRetryMs, this.#stop.signal)
+    // Skip the retry if a join has brought the peer online meanwhile.
     await this.#inTurn({}, async () => {
-      if (way && way === this.#wayOnline) await this.#return(way)
+      if (pending && pending === this.#reopen) await this.#return(pending)
     })
   }
 }

@@ -1,46 +1,51 @@
-// The part of a peer that talks to others: components, folders and background work. It is opened again when the peer joins another
-// cluster, since the secret is part of every handshake. It opens no file and no socket, so the simulator runs it as production does.
+// The part of a peer that talks to others: components, folders and background work. It is opened again when the peer
+// joins another cluster, since the secret is part of every handshake. It opens no file and no socket, so the simulator
+// runs it as production does.
 
 import type { CheckResult } from '../../api/peer.ts'
+import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { WorkerLoop } from '../../base/worker.ts'
 import { runWorkers } from '../../base/worker.ts'
-import type { ActivityDeps } from '../../core/activities.ts'
-import type { BlockStore, Broadcast, Calls, Dht, LinksOf } from '../../core/ports.ts'
-import { times } from '../../core/times.ts'
-import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
 import type { DiskEvents } from '../../content/files/system/disk-events.ts'
 import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
-import type { BeforeSnapshot } from '../../folders/open/open-folder.ts'
-import type { OpenDisk } from '../../folders/private/private-folder.ts'
-import type { Config } from '../home/config.ts'
-import type { Home } from '../home/home.ts'
-import { removable } from '../home/reserve.ts'
-import { clusterTables } from '../home/tables.ts'
-import { isAddress } from '../../network/p2p/addresses.ts'
-import type { Host } from '../../network/p2p/host.ts'
-import type { Rotations } from '../../network/p2p/secrets/rotation.ts'
-import { HubIndex } from '../../network/routing/hub-index.ts'
-import type { HubPort } from '../../network/routing/hub-port.ts'
 import { Collecting } from '../../content/store/collecting.ts'
 import { blockSpace, spareOf } from '../../content/store/disk-space.ts'
 import { DiskMonitor } from '../../content/store/disks/monitor.ts'
 import { MissingFiles } from '../../content/store/missing.ts'
 import type { Store } from '../../content/store/open.ts'
 import { Scrub } from '../../content/store/scrub.ts'
+import type { ActivityDeps } from '../../core/activities.ts'
+import { PendingWrites } from '../../core/pending-writes.ts'
+import type { BlockStore, Broadcast, Calls, Dht, LinksOf } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import type { EvictedCount } from '../../folders/disk/fs/evicted-count.ts'
+import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
+import type { BeforeSnapshot } from '../../folders/open/open-folder.ts'
+import type { OpenDisk } from '../../folders/private/private-folder.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
+import { isAddress } from '../../network/p2p/addresses.ts'
+import type { Host } from '../../network/p2p/host.ts'
+import type { Rotations } from '../../network/p2p/secrets/rotation.ts'
+import { HubIndex } from '../../network/routing/hub-index.ts'
+import type { HubPort } from '../../network/routing/hub-port.ts'
+import type { Config } from '../home/config.ts'
+import type { Home } from '../home/home.ts'
+import { removable } from '../home/reserve.ts'
+import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { formerRightsTable } from './former-rights.ts'
+import { KnownHubs } from './known-hubs.ts'
 import { answerLinkLists, linkListProtocol, type PlainLink } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
-import { Machines } from './machines.ts'
+import { MachineNameSync } from './machines.ts'
 import { openObjects } from './objects.ts'
 import { type AlertPorts, type Observer, problemsProtocol } from './observer.ts'
 import { offerRecovery, type visitorOf } from './recovery.ts'
@@ -53,9 +58,9 @@ import { answerZoneRisk, type IsExposed, zoneRiskProtocol } from './zone-risk.ts
 export interface OnlineDeps extends ActivityDeps {
   home: Home
   store: Store
-  /** Where in the user's files there are pieces that `get` has written. */
+  /** The locations of the blocks that `get` has written into the user's files. */
   pieces: WrittenPieces
-  /** The store and those. */
+  /** Reads blocks from the store or from `pieces`. */
   readable: BlockStore
   linksOf: LinksOf
   clock: Clock
@@ -77,27 +82,28 @@ export interface Environment {
   /** Starts a host, and calls `assembleOnline` with it. */
   openOnline(deps: OnlineDeps, config: Config): Promise<Online>
   alerts: AlertPorts
-  /** Undefined if the home has no service. */
+  /** Checks the system service that starts this peer. Returns undefined if none is installed. */
   checkService?(): Promise<CheckResult | undefined>
-  /** Without them the store's disks are polled, also while nothing changes. */
+  /** Without these events the store's disks are polled, even while nothing changes. */
   diskEvents?: DiskEvents | undefined
   /** Runs the work again with the home's reserved space if the disk is too full for it. */
   withReserve<T>(work: () => Promise<T>): Promise<T>
   makeReserve(): Promise<void>
   /** Resolves symbolic links. Throws if nothing is at the path. */
   realPath(path: string): Promise<string>
-  /** The same for a path that may not exist yet. */
+  /** Like `realPath`, for a path that may not exist yet. */
   futurePath(path: string): Promise<string>
-  /** False for an empty directory. Without it, nobody waits for the first file list of a new folder. */
+  /** False for an empty directory. If this method is missing, creating a folder does not wait for its first scan. */
   hasEntries?(path: string): Promise<boolean>
-  /** Takes a real path. */
+  countEvicted?(path: string, options: Abortable): Promise<EvictedCount>
+  /** `path` must have its symbolic links resolved. */
   isDirectory(path: string): Promise<boolean>
-  /** Also makes its parents. */
+  /** Also creates missing parent directories. */
   makeDirectory(path: string): Promise<unknown>
   visitor: typeof visitorOf
 }
 
-/** A host, without anything that only libp2p has. */
+/** The network host without its libp2p-specific parts, so that the simulator can implement it. */
 export interface OnlineHost extends Omit<Host, 'dht' | 'broadcast' | typeof Symbol.asyncDispose> {
   readonly dht: Dht
   readonly broadcast: Broadcast
@@ -117,26 +123,40 @@ export interface Online extends AsyncDisposable {
   /** Undefined in an open network and on a hub. */
   readonly access: Access | undefined
   readonly components: Components
-  /** Undefined on a machine that is no member. */
+  /** Undefined on a machine that is not a member. */
   readonly folders: AllFolders | undefined
   readonly objects: ObjectFolders | undefined
-  readonly machines: Machines
-  /** Asks members whether links of this machine open. */
+  readonly machines: MachineNameSync
+  /** Asks members whether they can reach this machine's links. */
   readonly linkTries: Calls
-  /** Asks members what their links show. */
+  /** Asks members which content their links expose. */
   readonly linkLists: Calls
-  /** Asks members what they would lose with a zone. */
+  /** Asks members whether the loss of a zone would lose data. */
   readonly zoneRisks: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
-  /** The hubs that this peer asks. */
+  /** The hubs that this peer queries for providers. */
   readonly hubs: HubIndex
-  /** Takes over those settings that need no restart. */
+  /** The hubs that it stays connected to. */
+  readonly knownHubs: KnownHubs
+  /** Applies the settings that need no restart. */
   change(config: Config): Promise<void>
-  /** What is not needed any more goes in some seconds. */
+  /** Schedules a garbage collection within a few seconds. */
   collectSoon(): void
   /** All background work. */
   readonly loops: readonly WorkerLoop[]
+}
+
+/** The disk space accounting that folders, buckets and replicas share. */
+function spacePorts(
+  deps: OnlinePorts,
+  collecting: Collecting,
+): { diskFreeBytes: () => Promise<number>; pendingWrites: PendingWrites; onReleased: () => void } {
+  return {
+    diskFreeBytes: async () => spareOf(await blockSpace(deps)),
+    pendingWrites: new PendingWrites(),
+    onReleased: () => collecting.soon(),
+  }
 }
 
 /** Wires everything above the ports, and starts it. The result takes over the scope. */
@@ -145,7 +165,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   await prepareArrival(store)
   const hubs = openHubs(deps, config)
   const collecting = new Collecting({ store, space: () => blockSpace(deps), clock, log }, config)
-  const space = { diskFreeBytes: async () => spareOf(await blockSpace(deps)), onLetGo: () => collecting.soon() }
+  const space = spacePorts(deps, collecting)
   const components: Components = scope.use(
     await deps.assemble(
       {
@@ -165,7 +185,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         ...config,
         isInvited: config.bootstrap.length > 0,
         private: config.network === 'private',
-        ...keepingOf(config),
+        ...replicaSettingsOf(config),
         ...ratesOf(config),
         trashMs: times.trashMs,
       },
@@ -180,27 +200,28 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   staging = calls
   scope.defer(offerRecovery(host, components, folders?.private, () => inForce['lock.rescue']))
   const table = store.table(clusterTables.members)
-  scope.defer(host.onOwnCopy((place) => components.members.meetCopy(place)))
+  scope.defer(host.onOwnCopy((place) => components.members.noteDuplicate(place)))
   const { workers, ...secrets } = await openClusterSecrets({ ...deps, components, table }, config, scope)
-  const machines = scope.use(new Machines({ ...components, table }, config))
+  const knownHubs = scope.use(new KnownHubs({ host, members: components.members, table, log }, config))
+  const machines = scope.use(new MachineNameSync({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
   const questions = await openQuestions(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
-  const ofStore = runStoreWorkers(deps, { collecting, folders, mend: () => components.pins.mend() }, scope)
+  const ofStore = runStoreWorkers(deps, { collecting, folders, mend: () => components.pins.repair() }, scope)
   const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
   const closing = scope.move()
   return {
-    ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, loops },
+    ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, knownHubs, loops },
     ...secrets,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
       await changeParts({ host, hubs, components, machines, collecting }, config)
       inForce = config
       deps.activities?.machine.note()
-      // The lid may be closed next.
+      // Update the voters before returning, because the user may put the machine to sleep right afterwards.
       if (isPresenceNew) await components.records.votes.followPresence({})
     },
     collectSoon: () => collecting.soon(),
@@ -248,14 +269,14 @@ async function observe(observer: Observer | undefined, components: Components, s
 type Changing = Pick<Online, 'host' | 'hubs' | 'components' | 'machines'> & { collecting: Collecting }
 
 async function changeParts({ host, hubs, components, machines, collecting }: Changing, config: Config): Promise<void> {
-  // First what may be refused.
+  // Change the host first, because it can reject a setting.
   await host.change({ announce: config.announce, relayRate: config['relay.rate'], rendezvous: config.rendezvous })
   hubs.configured = config.hubs
   machines.rename(config.name)
   collecting.capacity = config.capacity
   collecting.cacheBytes = config['cache.size']
   components.records.change(config)
-  components.changePins(keepingOf(config))
+  components.changePins(replicaSettingsOf(config))
   components.exchange.change(ratesOf(config))
   await components.members.move(config)
 }
@@ -264,8 +285,8 @@ function portsOf({ network, dht, broadcast, signer, admission, envelopes }: Onli
   return { network, dht, broadcast, signer, admission, envelopes }
 }
 
-/** How this machine keeps copies for others. */
-function keepingOf(config: Config) {
+/** The settings for storing and repairing replicas. */
+function replicaSettingsOf(config: Config) {
   return {
     copies: config.copies,
     capacity: config.capacity,
@@ -294,7 +315,7 @@ function tablesOf(store: Store): Ports['tables'] {
   }
 }
 
-// Node.js loads what `fetch` needs when it is first named, which takes as long as a tenth of a start.
+// Defers the access to `fetch`. Node.js loads its code on first access, which would add a tenth to the startup time.
 export const fetchLate: typeof fetch = (...given) => fetch(...given)
 
 function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {

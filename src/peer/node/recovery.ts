@@ -1,5 +1,5 @@
-// Connects the recovery of private folders with the door, through which a machine without a cluster key reaches a holder. The
-// door is open for it only while some folder has a recovery key, or there is a kit.
+// Serves the recovery of private folders at the door, where a machine without the cluster secret can reach a holder.
+// The services are registered only once some folder has a recovery key, or there is a recovery kit.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -23,7 +23,7 @@ export function recoveryIdentityOf(key: RecoveryKey): PeerId {
   return peerIdOf(identityFromSeed(seedOf(key)))
 }
 
-/** Returns the way to stop. */
+/** Returns a function that stops serving. */
 export function offerRecovery(
   { door }: Pick<Host, 'door'>,
   { ledger, formerLedgers, members, openVault, records }: Components,
@@ -74,7 +74,7 @@ export function offerRecovery(
   }
 }
 
-/** Whoever shows a recovery key at the doors of holders. */
+/** A client that connects to the doors of holders with the identity derived from a recovery key. */
 export interface Visitor {
   readonly identity: PeerId
   readonly envelopes: Pick<Envelopes, 'open'>

@@ -1,16 +1,16 @@
-// The roots that the store keeps, as pins see them. Whatever is kept is announced, and what goes is withdrawn, so
-// that nobody has to remember both. Nothing here asks the network; the announcer does so later.
+// Adapts the store's garbage collection roots to the `Roots` port of the pins. Added roots are announced and removed
+// ones withdrawn, so that callers need not do both. Nothing here uses the network; the announcer does so later.
 import { CID } from 'multiformats/cid'
 import { eachOf } from '../../base/parallel.ts'
 import type { Worker } from '../../base/worker.ts'
+import type { Roots } from '../../content/pins/ports.ts'
+import type { GcRoots } from '../../content/store/gc-roots.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { superseded } from '../../core/roots.ts'
-import type { Roots } from '../../content/pins/ports.ts'
 import type { Announcer } from '../../network/routing/announcer.ts'
-import type { GcRoots } from '../../content/store/gc-roots.ts'
 
-/** The pins of a store, all of them with everything below. */
+/** The pins of a store as `Roots`. Each pin keeps its whole DAG. */
 export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
@@ -27,7 +27,7 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
   }
 }
 
-/** The same, announced. */
+/** Wraps `roots` so that adding a root announces it, and removing it withdraws the announcement. */
 export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 'withdraw'>): Roots {
   return {
     has: (cid) => roots.has(cid),
@@ -38,7 +38,7 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
     },
     async remove(cid, more) {
       if (!(await roots.remove(cid, more))) return false
-      // What is announced is the multihash, which a pin under another codec may still need.
+      // Announcements are by multihash, which a pin with another codec may still need.
       const needed = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
       if (!needed) await announcer.withdraw(cid)
       return true
@@ -46,7 +46,7 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
   }
 }
 
-/** Announces a root of which groups are held, or withdraws it unless it is also pinned here. */
+/** Announces a root while this peer holds some of its groups, and withdraws it afterwards unless it is pinned here. */
 export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 'announce' | 'withdraw'>) {
   return async (root: CID, isProvided: boolean): Promise<void> => {
     if (isProvided) await announcer.announce(root)
@@ -55,8 +55,8 @@ export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 
 }
 
 /**
- * Announces what was pinned while no peer ran, and what a crash came between. Nearly all is known already: this looks once,
- * beside everything else, since there may be a million.
+ * Announces roots that were pinned while no peer was running, or just before a crash. Nearly all are already announced,
+ * and there may be a million, so this runs once, in the background.
  */
 export function announceKept(pins: Pick<GcRoots, 'list'>, announcer: Pick<Announcer, 'announce'>): Worker {
   return {

@@ -1,5 +1,5 @@
-// Rotation of the cluster's secret in a peer with a home: what is taken over is written to `cluster.key` before it is put in
-// force, so that a crash leaves the old secret or the new one, never neither.
+// Wires the rotation of the cluster secret, role changes and tickets. A new secret is written to `cluster.key` before
+// it takes effect, so that a crash leaves either the old secret or the new one.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -8,12 +8,12 @@ import type { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
-import type { Config } from '../home/config.ts'
-import type { Home } from '../home/home.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import { HubRenewal, serveHubRenewal } from '../../network/p2p/secrets/hub-renewal.ts'
 import { openRotations, type Rotations } from '../../network/p2p/secrets/rotation.ts'
 import { encodeSecrets, type Secrets } from '../../network/p2p/secrets/secrets.ts'
+import type { Config } from '../home/config.ts'
+import type { Home } from '../home/home.ts'
 import { RoleChanges } from './access/role-changes.ts'
 import { TicketIssuer } from './access/ticket-issuer.ts'
 import type { Components } from './assemble.ts'
@@ -35,7 +35,7 @@ export interface Access {
   tickets: TicketIssuer
 }
 
-/** Takes secrets of other members, hands them on, and gets new keys to hubs. Nothing of that in an open network. */
+/** Accepts new secrets from members, passes them on, and renews the keys of hubs. Does nothing in an open network. */
 export async function openClusterSecrets(
   deps: ClusterDeps,
   { bootstrap }: Pick<Config, 'bootstrap'>,
@@ -60,7 +60,7 @@ export async function openClusterSecrets(
     adopt,
   }
   const known = bootstrap.flatMap((address) => (/\/p2p\/([^/]+)$/.exec(address)?.[1] as PeerId | undefined) ?? [])
-  // A machine that the ledger names is no hub, whatever protocols it speaks.
+  // A machine that is in the ledger must not be treated as a hub, whatever protocols it speaks.
   const isForgotten = (peer: PeerId) => members.isForgotten(peer) || ledger.standingOf(peer) !== undefined
   const hub = { ...common, isForgotten, known }
   const renewal = new HubRenewal(hub)

@@ -1,16 +1,17 @@
-// Ends the idle time of the store when it is written to, or when something happens to its disks. While the store is idle this touches
-// no disk: the system reports changes in its directories, and what leads to them is in memory.
+// Marks the store as active when it is written to, or when something happens to its disks. Watching an idle store lets
+// its disks sleep: the operating system reports changes in its directories, and answers path lookups from memory.
 
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { Activities } from '../../core/activities.ts'
-import { times } from '../../core/times.ts'
 import type { DiskEvents } from '../../content/files/system/disk-events.ts'
-import type { Home } from '../home/home.ts'
 import { blocksDirectory } from '../../content/store/disks/system-host.ts'
 import type { Store } from '../../content/store/open.ts'
 import { leavingReaderOpen } from '../../content/store/open-reader.ts'
+import type { Activities } from '../../core/activities.ts'
+import { times } from '../../core/times.ts'
+import type { Home } from '../home/home.ts'
+import { nodeTimes } from './limits.ts'
 
 interface StoreWatchDeps {
   home: Pick<Home, 'path' | 'at'>
@@ -59,8 +60,8 @@ export class StoreWatch implements Worker, Disposable {
       this.#watching?.[Symbol.dispose]()
       this.#watching = watching
       if (!watching) this.#note()
-    } else this.#cancelRest = clock.timer(times.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
-    return { next: 'later', delayMs: times.idleLookMs / 2, idleMs: times.idleLookMs }
+    } else this.#cancelRest = clock.timer(nodeTimes.idleReaderMs, () => leavingReaderOpen(() => store.stats()))
+    return { next: 'later', delayMs: times.idleCheckMs / 2, idleMs: times.idleCheckMs }
   }
 
   [Symbol.dispose](): void {

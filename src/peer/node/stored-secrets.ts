@@ -1,5 +1,5 @@
-// The cluster's secret of a peer that is made of ports alone: kept in a table, replaced and handed on by the rules of a peer with a
-// home. Simulated members have theirs so.
+// Stores the cluster secret in a table, for simulated members that have no home directory. The secret is rotated and
+// passed on by the same rules as in a real peer.
 import type { Clock } from '../../base/clock.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
@@ -9,12 +9,12 @@ import { ValidSecrets } from '../../network/p2p/secrets/valid-secrets.ts'
 
 const row = 'cluster.key'
 
-export class KeptSecrets {
+export class StoredSecrets {
   readonly live: ValidSecrets
   readonly #self: PeerId
   readonly #table: Table
 
-  /** `invited`: the secret that a machine begins with whose table has none, or the secrets that a ticket gave it. */
+  /** `invited` is used if the table has no secret yet: a raw secret, or the secrets obtained with a ticket. */
   constructor(
     { clock, table }: { clock: Clock; table: Table },
     { self, invited }: { self: PeerId; invited: Uint8Array | Secrets },
@@ -27,7 +27,7 @@ export class KeptSecrets {
     this.#table = table
   }
 
-  /** Takes secrets of other members, and hands on. Its worker needs a loop. */
+  /** Accepts new secrets from other members and passes them on. The caller must run the returned worker. */
   openRotations(deps: Omit<RotationDeps, 'secrets' | 'adopt'>): Promise<Rotations> {
     return openRotations({
       ...deps,
@@ -39,8 +39,8 @@ export class KeptSecrets {
     })
   }
 
-  /** Whether a handshake succeeds: the newest secret that both have must connect each to the other. */
-  canMeet(other: KeptSecrets): boolean {
+  /** Whether a handshake would succeed: each peer must accept the other under the newest secret that both have. */
+  canMeet(other: StoredSecrets): boolean {
     const theirs = new Map(other.live.list().map((secret) => [secret.keys.keyId, secret]))
     const common = this.live.list().find(({ keys }) => theirs.has(keys.keyId))
     if (!common) return false

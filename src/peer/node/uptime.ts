@@ -1,5 +1,5 @@
-// How much of the recent time this peer has been running and awake, from which `presence` is suggested. It is noted once an hour,
-// and no longer once the user has decided.
+// Tracks how much of the last two weeks this peer was running and awake, in order to suggest a `presence` setting. It
+// takes a sample every hour, until the user has set `presence`.
 import type { Clock } from '../../base/clock.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
@@ -14,7 +14,7 @@ const rows = message(shape, { refuse: (what) => new NodeError('HOME_INVALID', `t
 export const uptimeTable = 'setup'
 const key = 'uptime'
 const everyMs = 3_600_000
-/** Older time fades, and a longer gap is taken for a wrong clock. */
+/** The totals are scaled down to fit this window. A longer gap between samples is ignored as a clock error. */
 const windowMs = 14 * 24 * everyMs
 
 export function uptimeIn(table: Table): Uptime | undefined {
@@ -22,7 +22,7 @@ export function uptimeIn(table: Table): Uptime | undefined {
   return bytes && rows.decode(bytes)
 }
 
-/** The peer is running at `nowMs`. A gap of little more than an hour counts as time on, so a restart costs nothing. */
+/** Records that the peer is running at `nowMs`. A gap of up to 1.5 hours counts as uptime, to ignore restarts. */
 export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
   const { watchedMs = 0, onMs = 0, lastMs = nowMs } = before ?? {}
   const gapMs = nowMs - lastMs
@@ -35,7 +35,7 @@ export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
   }
 }
 
-/** An idle peer counts in memory, and stores the result when it is next active or stops. */
+/** Samples the uptime. An idle peer keeps the totals in memory, and stores them when it is next active or stops. */
 export function uptimeWorker(
   { table, clock, activity }: ActivityDeps & { table: Table; clock: Clock },
   isWanted: () => boolean,

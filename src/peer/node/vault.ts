@@ -1,20 +1,21 @@
-// The vault: a second instance of records and pins, for the encrypted groups of private folders. Storage machines take part in
-// it and in nothing else. Every member owns every record, so any one of them can drive a repair or serve a recovery. It is opened
-// when the ledger gets its first statement; a cluster without roles and private folders does not pay for it.
+// The vault: a second instance of records and pins, for the encrypted groups of private folders. Storage machines take
+// part only in this instance. In a cluster of up to `ownersMax`, every member that offers space owns every record, so
+// any of them can coordinate a repair or serve a recovery. The vault is opened when the ledger gets its first
+// statement, so it costs nothing in a cluster without roles or private folders.
 import { sentenceOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
-import type { AnswerCall, Broadcast, Fetcher, TransactionalTable } from '../../core/ports.ts'
-import { prefixed } from '../../core/prefixed.ts'
-import { type NamedRoots, RootsView } from '../../core/roots.ts'
-import type { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
-import { vaultPrefix } from '../home/tables.ts'
 import { lockRootPrefix } from '../../content/pins/locks/locks.ts'
 import { openPins, type Pins } from '../../content/pins/pins.ts'
 import type { PinsDeps, PinsSettings, Roots } from '../../content/pins/ports.ts'
 import { openRecords, type Records } from '../../content/records/records.ts'
+import type { AnswerCall, Broadcast, Fetcher, TransactionalTable } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { type NamedRoots, RootsView } from '../../core/roots.ts'
+import type { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
 import type { Ledger } from '../../network/rights/ledger.ts'
 import { permitsSealed } from '../../network/rights/permits.ts'
+import { vaultPrefix } from '../home/tables.ts'
 import type { Circle } from './circles.ts'
 import { type ClusterPorts, callsAmong } from './cluster.ts'
 
@@ -28,7 +29,16 @@ export interface Vault {
 
 type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: Record<'members' | 'pins', TransactionalTable> } & Pick<
     PinsDeps,
-    'store' | 'readable' | 'linksOf' | 'measure' | 'onLetGo' | 'diskFreeBytes' | 'storedBytes' | 'lockTable' | 'copyLog'
+    | 'store'
+    | 'readable'
+    | 'linksOf'
+    | 'measure'
+    | 'onReleased'
+    | 'diskFreeBytes'
+    | 'pendingWrites'
+    | 'storedBytes'
+    | 'lockTable'
+    | 'copyLog'
   > & {
     ledger: Ledger
     circle: Circle
@@ -38,7 +48,7 @@ type VaultDeps = Omit<ClusterPorts, 'rules'> & { tables: Record<'members' | 'pin
 
 type VaultSettings = PinsSettings & { isInvited: boolean }
 
-/** Owners of each record. In a larger cluster every write would cost too many messages. */
+/** The most owners that a record has. With more, every write would cost too many messages. */
 const ownersMax = 16
 const prefix = vaultPrefix
 
@@ -61,9 +71,9 @@ export class VaultOpener implements AsyncDisposable {
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {
     const opener = new VaultOpener(deps, settings)
-    // Locks outlast the membership, and only an open vault ends them.
+    // Locks remain after this machine has left its cluster, and they expire only while the vault is open.
     if (!deps.ledger.isEmpty || deps.store.pins.names(prefix + lockRootPrefix).length > 0) await opener.need()
-    // Left over from a cluster that this machine has left.
+    // Otherwise any vault roots are left over from a cluster that this machine has left.
     else await deps.store.pins.release(deps.store.pins.names(prefix), { kind: 'leftover' })
     return opener
   }
@@ -76,9 +86,9 @@ export class VaultOpener implements AsyncDisposable {
     return this.#opening
   }
 
-  change(settings: Parameters<Pins['change']>[0]): void {
+  change(settings: Parameters<Pins['updateSettings']>[0]): void {
     this.#settings = { ...this.#settings, ...settings }
-    this.opened?.pins.change({ ...settings, copies: ownersMax })
+    this.opened?.pins.updateSettings({ ...settings, copies: ownersMax })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -99,7 +109,7 @@ export class VaultOpener implements AsyncDisposable {
         {
           ...common,
           table: prefixed(tables.members, `${prefix}records/`),
-          broadcast: newsOf(this.#deps),
+          broadcast: vaultBroadcast(this.#deps),
           permits: (write) => permitsSealed(ledger, write),
         },
         { copies: ownersMax, isInvited: this.#settings.isInvited, isAvailableOnly: true },
@@ -128,8 +138,8 @@ export class VaultOpener implements AsyncDisposable {
   }
 }
 
-/** Owners hear of a write from its author, so news are needed only where some members are no owners. */
-function newsOf({ broadcast, circle }: VaultDeps): Broadcast {
+/** Owners receive a write directly from its author, so it is broadcast only if some members are not owners. */
+function vaultBroadcast({ broadcast, circle }: VaultDeps): Broadcast {
   const isNeeded = (): boolean => {
     const { members } = circle.membership.view()
     return members.length > ownersMax || members.some(({ capacity }) => capacity === 0)
@@ -169,5 +179,5 @@ function storeOf({ store, sealed }: VaultDeps): Pick<PinsDeps, 'store' | 'readab
   }
 }
 
-/** The vault has only groups. */
+/** The vault stores only groups, so it has no pinned roots. */
 const noRoots: Roots = { has: () => false, list: () => [], add: async () => {}, remove: async () => false }

@@ -1,5 +1,5 @@
-// Asks a member whether it knows of anything that would be lost with a zone. It scans its disks for that.
-// The answer is yes or no, so it tells nothing about private folders.
+// The protocol for asking a member whether the loss of a zone would lose any data. The member scans its disks first.
+// The answer is yes or no, so it reveals nothing about private folders.
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
@@ -27,7 +27,7 @@ export function answerZoneRisk(rights: Pick<Rights, 'roleOf'>, isExposed: IsExpo
   }
 }
 
-/** Undefined if it does not answer. */
+/** Undefined if `peer` does not answer. */
 export async function isExposedAt(
   calls: Calls,
   peer: PeerId,

@@ -1,24 +1,24 @@
-// Adding many paths. Small files are added side by side: each alone waits several times for the disk, and for other machines, while
-// nobody has anything to do. All else takes its turn alone, since it may take as much memory as adding may.
+// Adds many paths. Small files are added concurrently, because each spends most of its time waiting for the disk and
+// for other machines. Anything else is added alone, because it may use the whole memory budget.
 import { stat } from 'node:fs/promises'
 import type { LongOptions } from '../../api/operation.ts'
 import { linkedController } from '../../base/abort.ts'
 
-/** Enough for the commits and record writes of their pins to form large batches, and half of `limits.callsInFlightMax`. */
+/** Enough for the files' disk commits and pin records to be batched, yet only half of `limits.callsInFlightMax`. */
 const filesInFlightMax = 256
 const bytesInFlightMax = 8 * 1024 * 1024
 const smallBytes = 256 * 1024
 
 interface Underway<Added> {
   path: string
-  /** Its part of `bytesInFlightMax`: all of it, unless it is a small file. */
+  /** Its share of `bytesInFlightMax`: the size of a small file, or the whole budget for anything else. */
   bytes: number
   adding: Promise<Added>
 }
 
 /**
- * What became of each path, in their order. After a failure no other is begun, and what has been added all the same is given before
- * it is thrown. It is then no longer true of all that everything before it was given too: `follows`.
+ * Yields the result for each path, in order. When it reaches a path that failed, it aborts the rest. Later paths that
+ * were added anyway are yielded before the error is thrown, with `follows: false` since an earlier path has no result.
  */
 export async function* addEach<Added>(
   paths: readonly string[],
@@ -27,23 +27,23 @@ export async function* addEach<Added>(
 ): AsyncGenerator<{ path: string; added: Added; follows: boolean }> {
   const { controller, detach } = linkedController(signal)
   const underway: Underway<Added>[] = []
-  let given = 0
+  let yielded = 0
   let bytesInFlight = 0
   const next = async () => {
     const { path, bytes, adding } = underway[0]!
     const added = await adding
     underway.shift()
     bytesInFlight -= bytes
-    given++
+    yielded++
     return { path, added, follows: true }
   }
   try {
     for (const [at, path] of paths.entries()) {
       const bytes = await weightOf(path)
       while (underway.length >= filesInFlightMax || bytesInFlight + bytes > bytesInFlightMax) yield await next()
-      // People see one bar at a time: that of the path whose turn it is.
-      const tell: LongOptions['onProgress'] = (progress) => at === given && onProgress?.(progress)
-      const adding = add(path, { signal: controller.signal, onProgress: tell })
+      // Report progress only for the next path to be yielded, so that the user sees one progress bar at a time.
+      const report: LongOptions['onProgress'] = (progress) => at === yielded && onProgress?.(progress)
+      const adding = add(path, { signal: controller.signal, onProgress: report })
       adding.catch(() => {})
       underway.push({ path, bytes, adding })
       bytesInFlight += bytes

@@ -1,31 +1,31 @@
 // `add`: stores content, pins it, and waits for the copies that were asked for.
-// With `offload`, content that is larger than a group passes through this machine instead of being stored first.
+// With `offload`, content larger than a group is sent to other members while it is read, instead of being stored first.
 
 import { basename } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Progress } from '../../core/progress.ts'
 import { discardingWriter } from '../../content/files/add/add.ts'
-import type { Config } from '../home/config.ts'
-import { NodeError } from '../home/errors.ts'
-import type { Home } from '../home/home.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import { smallPins } from '../../content/pins/small-pins.ts'
 import { blockSpace } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
+import type { Progress } from '../../core/progress.ts'
+import type { Config } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Home } from '../home/home.ts'
 import { addContent, type Source } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
 import {
   copiesAdded,
+  hasClusterOptions,
   type PinningDeps,
-  type PinWish,
+  type PinRequestOptions,
   pinContent,
-  requireWish,
+  requireValidPinRequest,
   streamingPins,
   waitForCopies,
-  wishes,
 } from './pins.ts'
 
 export interface AddingDeps {
@@ -37,7 +37,7 @@ export interface AddingDeps {
   collect: () => Promise<unknown>
 }
 
-type Options = AddOptions & PinWish & { profile: string; except: string }
+type Options = AddOptions & PinRequestOptions & { profile: string; except: string }
 
 interface Stored {
   cid: CID
@@ -49,8 +49,9 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const { pinning, home, collect } = deps
   const { onlyHash = false, signal, onProgress } = given
   const isPinned = !onlyHash && (given.pin ?? true)
-  if (!isPinned && wishes(given)) throw new NodeError('REQUEST_INVALID', 'what is not pinned has no copies and no end')
-  requireWish(pinning, given)
+  if (!isPinned && hasClusterOptions(given))
+    throw new NodeError('REQUEST_INVALID', 'what is not pinned has no copies and no end')
+  requireValidPinRequest(pinning, given)
   const options = {
     ...given,
     except: home.path,
@@ -61,7 +62,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const { cid, added, kept } = pins
     ? await stream(deps, pins, source, options)
     : await store(deps, source, options, isPinned)
-  // Nothing is leased while others are waited for, or a collection could free little all that time.
+  // No lease is held while waiting for copies, or garbage collection could free little during that time.
   const settled = await waitForCopies(pinning, cid, options, { signal, onProgress })
   if (given.offload) await collect()
   return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? kept) }
@@ -77,7 +78,7 @@ async function store(
   await using writer = options.onlyHash ? discardingWriter : store.writer(lease)
   const { cid, dagBytes, added } = await addContent(writer, source, options)
   const { signal } = options
-  // The blocks of a small pin share the transaction of its root.
+  // For a small pin, skip the flush: its blocks are committed in the same transaction that pins its root.
   const sharesCommit = isPinned && dagBytes <= smallPins.bytesMax
   if (!sharesCommit) await writer.flush({ signal })
   signal?.throwIfAborted()

@@ -1,5 +1,6 @@
-// The step before every promise: it takes this machine's pending changes, from mounts and directories, into their folders, and
-// returns what it could not include. Snapshots, `wait`, `risk`, `kit check` and `leave` differ only in what they do with that.
+// Commits this machine's pending changes, from mounts and directories, to their folders, and returns those that it
+// could not include. Every operation that reports data as kept runs this first: snapshots, `wait`, `risk`, `kit check`
+// and `leave`. They differ only in how they treat the remaining changes.
 
 import type { FindingInfo } from '../../api/findings.ts'
 import type { MountInfo } from '../../api/mounts.ts'
@@ -8,13 +9,14 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { times } from '../../core/times.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { settleLimits } from '../../folders/disk/scan/deletion-pace.ts'
 import { folderLimits } from '../../folders/limits.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { Finding } from '../health/findings/causes.ts'
 import { diskFindings, mountFindings, unopenedFindings } from '../health/findings/unshared.ts'
-import type { Mounts } from '../mounts/mounts.ts'
 import { mountTimes } from '../mounts/limits.ts'
+import type { Mounts } from '../mounts/mounts.ts'
 import { omissionsOf } from './omissions.ts'
 
 export interface BarrierDeps {
@@ -25,9 +27,9 @@ export interface BarrierDeps {
 export interface BarrierOptions extends Reporting {
   /** The folders whose directories are scanned. */
   folders: readonly OpenFolder[]
-  /** Whose mounts share their changes. `all` includes those whose folders are not open. */
+  /** The folder whose mounts are flushed. `all` includes the mounts of folders that are not open. */
   mounts: OpenFolder | 'all' | 'none'
-  /** For each scan. Default: no limit. */
+  /** Timeout for each scan. Default: no limit. */
   scanMs?: number
   /** Gives the mounts the time that large files need. */
   isPatient?: boolean
@@ -38,12 +40,12 @@ export interface Remainder {
   mounts: MountInfo[]
   /** The scans that failed or ran out of time. */
   unscanned: { folder: OpenFolder; error: unknown }[]
-  /** Everything that is not in its folder, with the above. */
+  /** All changes that are still not in their folders, including those of `mounts` and `unscanned`. */
   findings: Finding[]
 }
 
-/** Throws only if it is aborted. It must not run inside `folders.write`, through which the mounts commit. */
-export async function takeIn(deps: BarrierDeps, options: BarrierOptions): Promise<Remainder> {
+/** Flushes mounts and scans directories. Never call it inside `folders.write`, which the mounts need to commit. */
+export async function commitPending(deps: BarrierDeps, options: BarrierOptions): Promise<Remainder> {
   const { folders, scanMs, signal } = options
   const mounts = await flushMounts(deps, options)
   const left: Remainder = { mounts, unscanned: [], findings: mountFindings(mounts) }
@@ -75,37 +77,63 @@ async function flushMounts({ mounts, clock }: BarrierDeps, options: BarrierOptio
     mounts().flush(signal, whose === 'all' ? undefined : whose, isPatient ? mountTimes.patientMs : mountTimes.flushMs)
   const left = await flush()
   if (!isPatient || left.every(({ open }) => open === 0)) return left
-  // The kernel reports that a file is closed only after `close` has returned.
+  // Flush again: the kernel tells the mount of a closed file only after the program's `close` has returned.
   await sleep(clock, times.folderBusyMs, signal)
   return await flush()
 }
 
-/** Returns what a snapshot would lack. Throws what a scan throws, unless the disk is away: the folder has a state to keep then too. */
+/**
+ * Commits pending deletions, for commands that may run right after an `rm -r`. Gives up silently if files are still
+ * being deleted, or the directory is missing.
+ */
+export async function commitPendingDeletions(
+  clock: Clock,
+  folder: OpenFolder | undefined,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal })
+  await withDeadline(clock, 2 * settleLimits.pauseMostMs, 'the deletion', share, { signal }).catch(() =>
+    signal?.throwIfAborted(),
+  )
+}
+
+/** Returns the changes that a snapshot would lack. Throws scan errors, except that a missing disk is tolerated. */
 export async function beforeSnapshot(
   deps: BarrierDeps,
   folder: OpenFolder,
   signal: AbortSignal,
 ): Promise<FindingInfo[]> {
-  const { unscanned, findings } = await takeIn(deps, { folders: [folder], mounts: folder, isPatient: true, signal })
+  const { unscanned, findings } = await commitPending(deps, {
+    folders: [folder],
+    mounts: folder,
+    isPatient: true,
+    signal,
+  })
   for (const { error } of unscanned) if (codeOf(error) !== 'FOLDER_PAUSED') throw error
   return omissionsOf(findings)
 }
 
 interface PassOptions extends Reporting {
   isPrivateOnly?: boolean
-  /** Waits for as long as grouping takes, since there will be no later chance. */
+  /** Retries until every folder is published. `leave` sets it, because it has no later chance. */
   insists?: boolean
   signal: AbortSignal
 }
 
-/** For promises about what the other machines have: the changes also get into groups and heads, and have a moment to be copied. */
-export async function passOn(
+/** Like `commitPending`, but also groups and publishes the changes, and gives other machines a moment to copy them. */
+export async function publishPending(
   deps: BarrierDeps,
   all: AllFolders | undefined,
   { isPrivateOnly, insists, onProgress, signal }: PassOptions,
 ): Promise<FindingInfo[]> {
   const open = (): OpenFolder[] => (all?.all() ?? []).filter(({ isPrivate }) => isPrivate || !isPrivateOnly)
-  const { findings } = await takeIn(deps, { folders: open(), mounts: 'all', isPatient: true, onProgress, signal })
+  const { findings } = await commitPending(deps, {
+    folders: open(),
+    mounts: 'all',
+    isPatient: true,
+    onProgress,
+    signal,
+  })
   for (;;) {
     const failures = (await Promise.all(open().map((folder) => deliver(deps, folder, signal)))).flat()
     const [first] = omissionsOf(failures)
@@ -115,7 +143,7 @@ export async function passOn(
   }
 }
 
-/** Returns why the folder's state has not been grouped and published in time. */
+/** Groups and publishes the folder's state. Returns a finding if that fails or times out. */
 async function deliver({ clock }: BarrierDeps, folder: OpenFolder, signal: AbortSignal): Promise<Finding[]> {
   const { access, isKnown, replication, options } = folder
   if (access !== 'write' || isKnown === false || options.isPaused) return []

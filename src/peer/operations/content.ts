@@ -1,5 +1,5 @@
-// Content for one operation: blocks of the store and, when the peer is online, of whoever provides the root. Without a
-// running peer a block that is not here cannot be had, and the error says so.
+// Reads, adds, imports and writes out content for one operation. Blocks come from the store or, when the peer is
+// online, from the providers of the root. Without a running peer, a missing block fails with advice to start one.
 
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,6 +10,17 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
+import { addPath, addStream } from '../../content/files/add/add.ts'
+import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
+import { importCar } from '../../content/files/read/car.ts'
+import { measureDag } from '../../content/files/read/dag.ts'
+import { resolvePath } from '../../content/files/read/resolve.ts'
+import { profileNamed } from '../../content/files/unixfs/profiles.ts'
+import { clearEarlier } from '../../content/files/write/earlier.ts'
+import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
+import { PlacedFiles } from '../../content/files/write/placed.ts'
+import { type WriteOptions, writeTo } from '../../content/files/write/write.ts'
+import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { type Block, codecs } from '../../core/block.ts'
 import type {
   BlockReader,
@@ -27,24 +38,13 @@ import type {
 } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { LastSupplier } from '../../network/exchange/last-supplier.ts'
-import { addPath, addStream } from '../../content/files/add/add.ts'
-import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
-import { importCar } from '../../content/files/read/car.ts'
-import { measureDag } from '../../content/files/read/dag.ts'
-import { resolvePath } from '../../content/files/read/resolve.ts'
-import { profileNamed } from '../../content/files/unixfs/profiles.ts'
-import { clearEarlier } from '../../content/files/write/earlier.ts'
-import { linksBesidesPieces } from '../../content/files/write/leaf-groups.ts'
-import { PlacedFiles } from '../../content/files/write/placed.ts'
-import { type WriteOptions, writeTo } from '../../content/files/write/write.ts'
-import type { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
-  /** Makes sure that every block at and below is in the store, or those that `linksOf` leads to. */
+  /** Ensures that the store has the whole DAG, or only the blocks that `linksOf` selects. */
   bring(cid: CID, options?: DagOptions): Promise<void>
-  /** The same for whoever reads them next, and hears then what is missing: it does not wait for what comes from others. */
+  /** Prefetches: like `bring`, but does not wait for other peers. A missing block is reported when it is read. */
   bringAhead(cid: CID, options?: DagOptions): Promise<void>
   report(): FetchReport
 }
@@ -52,9 +52,9 @@ export interface Content extends BlockReader, AsyncDisposable {
 export interface ContentDeps {
   store: BlockStore
   online: Online | undefined
-  /** The caller wants only what is here. */
+  /** Use only local blocks. */
   offline?: boolean | undefined
-  /** What is fetched is only cached. */
+  /** Fetched blocks are only cached, not kept. */
   isPassing?: boolean | undefined
   /** Default: the exchange. */
   fetcher?: Fetcher | undefined
@@ -67,7 +67,8 @@ export function contentOf(
   const { store, online, offline = false } = deps
   if (!online || offline) return offlineContent(store, lease, offline)
   const { exchange } = online.components
-  // A file or directory of several blocks is worth a search for all its providers.
+  // For a cached read, first ask the peer that supplied the previous one. A dag-pb root usually has more blocks, and is
+  // worth a full provider search.
   const mayGuess = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
   const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
   return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
@@ -78,7 +79,7 @@ interface Guess {
   lastSupplier: LastSupplier
 }
 
-/** What is here is read without a session with others, which costs more than a small file: the first block that is missing opens it. */
+/** Opens its fetch session only when a block is missing, because a session costs more than reading a small file. */
 class OnlineContent implements Content {
   readonly #store: BlockStore
   readonly #open: () => FetchSession
@@ -100,7 +101,7 @@ class OnlineContent implements Content {
     try {
       return await this.#store.get(cid, options)
     } catch {
-      // Whatever is wrong with the block, another one may come from somebody.
+      // Whether the block is missing or damaged, another peer may have a good copy.
       options.signal?.throwIfAborted()
       if (!this.#guess?.root.equals(cid)) return await this.#opened().get(cid, options)
       this.#guessed = await this.#guess.lastSupplier.get(cid, options)
@@ -138,7 +139,7 @@ class OnlineContent implements Content {
   }
 
   #opened(): FetchSession {
-    // Nobody would end one that is opened by now.
+    // A session opened after disposal would never be closed.
     if (this.#isOver && !this.#session) throw new NodeError('STOPPING', 'this content is no longer read')
     this.#session ??= this.#open()
     return this.#session
@@ -158,8 +159,8 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
   const bringHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
     const touch = (cid: CID) => !(copiesReferences && store.isReference?.(cid)) && writer.touch(cid)
-    // Every block is touched, so that the lease keeps it; leaves need not be read for that, unless they lie in a user's file. There
-    // they stay if the caller leaves any out: those are what it reads by itself.
+    // Touch every block, so that the lease protects it. Leaves need not be read for that, unless they are stored only
+    // in a user's file. Those are copied into the store, except with `linksOf`, whose caller reads the leaves itself.
     const reader = {
       get: async (cid: CID, options?: Abortable) => {
         const isKept = touch(cid)
@@ -185,7 +186,7 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
   }
 }
 
-/** What a REF stands for. Nothing is read for one without a path. */
+/** The CID that a REF resolves to. A REF without a path needs no reads. */
 export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): Promise<CID> {
   return ref.path.length === 0 ? ref.root : (await resolvePath(content, ref, { signal })).cid
 }
@@ -193,7 +194,7 @@ export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): P
 /** A path of this machine, a stream, or a directory in memory. */
 export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
 
-/** The caller flushes the writer. `except` is never taken. */
+/** Writes a source's blocks, without pinning or flushing them. The path `except` is always skipped. */
 export async function addContent(
   writer: BlockWriter,
   source: Source,
@@ -221,7 +222,7 @@ export async function addContent(
   return { cid, dagBytes, added: { path, size, blocks, skipped, hidden: leftOut, misnamed } }
 }
 
-/** Takes the blocks of a CAR, durably, and has its roots kept if there is a way to. */
+/** Stores the blocks of a CAR durably, and pins its roots if `pin` is given. */
 export async function importContent(
   deps: ContentDeps,
   car: AsyncIterable<Uint8Array>,
@@ -240,7 +241,7 @@ export async function importContent(
     const one = { cid: root.toString(), blocks, bytes: sizeBytes }
     imported.push(one)
     if (!pin) continue
-    // A CAR may hold part of a DAG; a pin promises all of it.
+    // Fetch any missing blocks: a CAR may hold only part of a DAG, but a pin needs all of it.
     await using content = contentOf(deps, { root, lease, signal, onProgress })
     await content.bring(root, { signal })
     const { note } = await pin(root)
@@ -249,7 +250,7 @@ export async function importContent(
   return imported
 }
 
-/** Brings what a REF means and writes it to `output`, or under `name` in the working folder. Throws what `writeTo` throws. */
+/** Fetches a REF's content and writes it to `output`, or to `name` in the working directory. Throws like `writeTo`. */
 export async function writeContent(
   content: Content,
   resolved: Ref,
@@ -270,10 +271,10 @@ export async function writeContent(
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
   const target = await resolvePath(content, resolved, { signal })
-  // Folders come faster all together. The bytes of files are written while they come.
+  // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
   await content.bringAhead(target.cid, { signal, linksOf: linksBesidesPieces })
   const named = output ?? name
-  // As `cp` does: a file given a folder goes into it under its own name.
+  // Like `cp`: if the destination of a file is a directory, the file is written into it under its own name.
   const path = target.type === 'file' && (await isFolder(named)) ? join(named, name) : named
   await requirePlace?.(path)
   const written = await writeTo({ reader: content, random, pieces }, target.cid, path, {

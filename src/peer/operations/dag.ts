@@ -1,16 +1,16 @@
-// Records with links. A record is one block of DAG-CBOR, pinned with everything that it links to.
-// The declared operations carry DAG-JSON; the library passes values.
+// `dag put` and `dag get`: structured values with links. A value is one DAG-CBOR block, pinned with everything that it
+// links to. The CLI and the HTTP API exchange DAG-JSON; the library passes JavaScript values.
 import type { DagPutOptions, DagStored } from '../../api/dag.ts'
 import type { LongOptions } from '../../api/operation.ts'
-import type { Block } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
 import { readAtMost } from '../../content/files/pull.ts'
 import { resolveValue } from '../../content/files/read/resolve.ts'
 import { blockOfValue, jsonOfValue, valueOfJson, valueTooLarge } from '../../content/files/unixfs/values.ts'
+import type { Block } from '../../core/block.ts'
+import { limits } from '../../core/limits.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
-import { copiesAdded, type PinningDeps, pinContent, requireWish, waitForCopies } from './pins.ts'
+import { copiesAdded, type PinningDeps, pinContent, requireValidPinRequest, waitForCopies } from './pins.ts'
 import type { Reading } from './reading.ts'
 import { refuseOnStorage } from './role-guard.ts'
 
@@ -43,12 +43,12 @@ export class Dag {
     yield jsonOfValue(await this.getValue(ref, options))
   }
 
-  /** The value is encoded before this returns. */
+  /** Stores and pins a value. It is encoded synchronously, so the caller may modify it right after the call. */
   putValue(value: unknown, given: DagPutOptions): Promise<DagStored> {
     return this.#deps.operations.run(given, async (signal) => {
       const [online, pinning, options] = [this.#deps.needOnline(), this.#deps.pinning(), { ...given, signal }]
       refuseOnStorage(online)
-      requireWish(pinning, options)
+      requireValidPinRequest(pinning, options)
       const block = blockOfValue(value)
       const pinned = await this.#pin(block, options)
       const settled = await waitForCopies(pinning, block.cid, options, options)

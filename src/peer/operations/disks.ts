@@ -1,28 +1,28 @@
-// `disk add`, `disk ls` and `disk remove`, and the rule that keeps shared folders and disks apart: a folder around a disk would share
-// the store's own files, the plaintext of private folders included.
+// `disk add`, `disk ls` and `disk remove`, and the rule that keeps shared folders and the store's disks apart. A folder
+// that contained such a disk would share the store's own files, including the plaintext of private folders.
 
 import { resolve } from 'node:path'
 import type { DiskInfo } from '../../api/disks.ts'
 import type { Peer } from '../../api/operations.ts'
 import { abortable } from '../../base/abort.ts'
 import { FilesError } from '../../content/files/errors.ts'
-import { openRows } from '../../folders/registry/open-rows.ts'
-import { privateTables } from '../../folders/private/tables.ts'
-import { NodeError } from '../home/errors.ts'
-import type { OnlineDeps } from '../node/online.ts'
 import { isInside, refused } from '../../content/store/disks/adding.ts'
 import type { DiskStatus } from '../../content/store/disks/disks.ts'
 import type { Store } from '../../content/store/open.ts'
+import { privateTables } from '../../folders/private/tables.ts'
+import { openRows } from '../../folders/registry/open-rows.ts'
+import { NodeError } from '../home/errors.ts'
 import { requireNoMount } from '../mounts/places.ts'
+import type { OnlineDeps } from '../node/online.ts'
 import type { Operations } from './in-flight.ts'
 
 type DisksDeps = Pick<OnlineDeps, 'store' | 'environment' | 'home'> & {
   operations: Operations
-  /** Resolves when the capacity has followed the disks. */
+  /** Resolves once `capacity` has been recomputed from the disks. */
   followDisks(): Promise<void>
 }
 
-/** A smaller limit is a forgotten unit. */
+/** A smaller size almost certainly means that the user forgot the unit. */
 const sizeBytesMin = 1_000_000
 
 export function peerDisks(deps: DisksDeps): Peer['disks'] {
@@ -57,7 +57,7 @@ export function peerDisks(deps: DisksDeps): Peer['disks'] {
   }
 }
 
-/** Takes the real path of a folder. Throws SPECIAL_FILE. */
+/** Throws SPECIAL_FILE if `folder`, a path with symbolic links resolved, overlaps one of the store's disks. */
 export function requireNoDisk({ disks }: Pick<Store, 'disks'>, folder: string): void {
   const isWithin = (path: string, around: string): boolean => path === around || isInside(path, around)
   const disk = disks.places().find(({ path, directory }) => isWithin(path, folder) || isWithin(folder, directory))
@@ -70,7 +70,7 @@ export function requireNoDisk({ disks }: Pick<Store, 'disks'>, folder: string): 
 
 async function requireNoFolder({ store, environment, home }: DisksDeps, given: string): Promise<void> {
   const path = await environment.realPath(given).catch(() => given)
-  // Folders leave out the home.
+  // The home directory may be inside a shared folder, because scans skip it.
   if (path === (await environment.realPath(home.path))) return
   const table = store.table('folders')
   const tables = [table, ...privateTables(table)]

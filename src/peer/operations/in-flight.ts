@@ -1,5 +1,5 @@
-// The operations that a peer has under way. Each runs with a signal of its own, which also aborts when the peer stops, and
-// stopping waits until all of them have let go of the store.
+// Tracks a peer's running operations. Each has its own signal, which also aborts when the peer stops. Stopping waits
+// until all of them have ended, so that none still uses the store.
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { NodeError } from '../home/errors.ts'
 
@@ -8,7 +8,7 @@ export class Operations {
   #stopped: Error | undefined
   readonly #ended = Promise.withResolvers<void>()
 
-  /** Runs one operation. Throws STOPPING once the peer stops, or why it had to. */
+  /** Runs one operation. Once the peer stops, it throws STOPPING, or the error that made the peer stop. */
   async run<T>({ signal }: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { controller, detach } = this.#begin(signal)
     try {
@@ -19,7 +19,7 @@ export class Operations {
     }
   }
 
-  /** The same for one that gives its results one by one. */
+  /** Like `run`, for an operation that streams its results. */
   async *stream<T>({ signal }: Abortable, work: (signal: AbortSignal) => AsyncIterable<T>): AsyncGenerator<T> {
     const { controller, detach } = this.#begin(signal)
     try {

@@ -1,15 +1,15 @@
-// Which private folders an invite grants. They are fixed by ID when the ticket is issued, so it never grants a later folder of the
-// same name.
+// Determines which private folders an invite grants. The ticket stores their IDs, so it never grants a folder that is
+// created later under the same name.
 import type { InviteOptions } from '../../api/cluster.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { CoreError } from '../../core/block.ts'
 import { folderName } from '../../core/input/names.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { unknownFolder } from '../../folders/errors.ts'
-import { ambiguousName } from '../../folders/registry/namesakes.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
-import { NodeError } from '../home/errors.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { ambiguousName } from '../../folders/registry/namesakes.ts'
 import { grantsMax } from '../../network/p2p/secrets/invite.ts'
+import { NodeError } from '../home/errors.ts'
 
 const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why)
 

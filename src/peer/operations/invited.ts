@@ -1,26 +1,26 @@
-// Invite lines, from where a machine can use one, and what to do if that is not from everywhere.
+// Creates invites. It also advises the user if an invite will work only on this machine or in the local network.
 
 import type { Invited, InviteOptions } from '../../api/cluster.ts'
 import type { Clock } from '../../base/clock.ts'
 import { disclosureOf, isRendezvous } from '../../core/rendezvous.ts'
 import { timeOf } from '../../core/units.ts'
-import { parseSetting } from '../home/config.ts'
-import { NodeError } from '../home/errors.ts'
-import { parseRole } from '../home/parse-role.ts'
 import { isLoopbackAddress, parseAddress, tcpEndpoint } from '../../network/p2p/addresses.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import type { RendezvousStatus } from '../../network/p2p/rendezvous/transport.ts'
 import { furtherAddresses, worksElsewhere } from '../../network/p2p/secrets/invite-addresses.ts'
 import { rotationOf } from '../../network/p2p/secrets/rotation-message.ts'
 import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
+import { parseSetting } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import { parseRole } from '../home/parse-role.ts'
 import { ticketLimits } from '../node/access/limits.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
 import { foldersToGrant, requireMayGrant } from './invited-folders.ts'
 
 /**
- * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a machine that was forgotten: whoever joined by its line would meet
- * nobody. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
+ * Throws CONFIG_INVALID in an open network, and NO_MEMBER on a forgotten machine, whose invite would lead to no other
+ * member. For a ticket also REQUEST_INVALID, ROLE_REFUSED and UPGRADE_NEEDED.
  */
 export async function invitation(
   {
@@ -44,7 +44,7 @@ export async function invitation(
   const others = members
     .members()
     .filter((one) => one.peer !== members.self && one.state === 'joined' && one.liveness !== 'dead')
-  // A hub trusts every machine that its invite names.
+  // Leave out other members' addresses for a hub, because it trusts every machine in its invite.
   const further = hub ? [] : furtherAddresses(addresses, others)
   const advice = adviceOn([...addresses.filter((one) => !isRendezvous(one)), ...further], host.status().rendezvous, hub)
   const zone = place === undefined ? undefined : (parseSetting('zone', place, 'invite') as string)
@@ -52,7 +52,7 @@ export async function invitation(
   const hasTerms = given !== undefined || expiresMs !== undefined || once
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')
-  // A machine that has lost its ledger still has a secret that was made for roles.
+  // Check the secret too: it still shows that roles are in use if this machine has lost its ledger.
   const usesRoles = components.ledger.hasRoles || rotationOf(secrets)?.roles !== undefined
   if (hub || !access || !(hasTerms || usesRoles))
     return { line: inviteLine(secrets, { hub, addresses, further, zone }), ...noted }
@@ -91,7 +91,7 @@ function adviceOn(
   return { note, ...(state === 'off' && !hub && { disclosure: disclosureOf('public') }) }
 }
 
-/** A sentence for whoever made a line with these addresses; undefined if it works wherever there is an internet. */
+/** Advice on where an invite with these addresses works; undefined if it works from anywhere on the internet. */
 export function placesOfInvite(
   addresses: readonly string[],
   { hub = false }: { hub?: boolean } = {},

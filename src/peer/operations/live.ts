@@ -1,5 +1,5 @@
-// How a peer is, for those who watch it. It looks only while somebody does, once for all of them, and remembers one value of each
-// topic: a slow watcher misses what was in between, and costs nothing.
+// Streams a peer's status to watching clients. It polls only while there is a watcher, once for all of them, and keeps
+// only the latest value of each topic. A slow watcher therefore misses intermediate values, and needs no queue.
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { PeerEvent, Traffic } from '../../api/events.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -8,14 +8,14 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
-import { times } from '../../core/times.ts'
 import type { Online } from '../node/online.ts'
+import { operationTimes } from './limits.ts'
 
 type Topic = PeerEvent['topic']
 type ValueOf<T extends Topic> = Extract<PeerEvent, { topic: T }>['value']
 
-/** How the value of each topic is found. */
-export type Looks = { readonly [T in Topic]: (signal: AbortSignal) => Promise<ValueOf<T>> | ValueOf<T> }
+/** For each topic, the function that reads its current value. */
+export type TopicPollers = { readonly [T in Topic]: (signal: AbortSignal) => Promise<ValueOf<T>> | ValueOf<T> }
 
 interface Known {
   text: string
@@ -25,10 +25,10 @@ interface Known {
 }
 
 const everyMs: Record<Topic, number> = {
-  traffic: times.trafficLookMs,
-  folders: times.foldersLookMs,
-  status: times.peerLookMs,
-  members: times.peerLookMs,
+  traffic: operationTimes.trafficPollMs,
+  folders: operationTimes.foldersPollMs,
+  status: operationTimes.peerPollMs,
+  members: operationTimes.peerPollMs,
 }
 
 export interface LiveDeps {
@@ -39,8 +39,8 @@ export interface LiveDeps {
 
 export class Live {
   readonly #deps: LiveDeps
-  readonly #looks: Looks
-  /** Versions of another run mean nothing. */
+  readonly #pollers: TopicPollers
+  /** A random ID of this process, because versions from an earlier run are not comparable. */
   readonly #run: string
   readonly #known = new Map<Topic, Known>()
   #version = 0
@@ -48,18 +48,18 @@ export class Live {
   #looking = new AbortController()
   #changed = Promise.withResolvers<void>()
 
-  constructor(deps: LiveDeps, looks: Looks) {
+  constructor(deps: LiveDeps, pollers: TopicPollers) {
     this.#deps = deps
-    this.#looks = looks
+    this.#pollers = pollers
     this.#run = bytesToString(deps.random.bytes(6), 'hex')
   }
 
-  /** What is another than at `since`, and then each change, until the signal aborts. */
+  /** Yields the topics that have changed since the event ID `since`, and then each change, until the signal aborts. */
   async *watch({ since = '', signal }: Abortable & { since?: string | undefined }): AsyncGenerator<PeerEvent> {
     const [run, version] = since.split('.')
     let seen = run === this.#run ? Number(version) || 0 : 0
     if (this.#watchers++ === 0) this.#begin()
-    // All wake up, and the one that shall end does.
+    // An abort wakes all watchers, and only the aborted one ends.
     const wake = () => this.#wake()
     signal?.addEventListener('abort', wake, { once: true })
     try {
@@ -78,7 +78,7 @@ export class Live {
     }
   }
 
-  /** Each topic at its own pace: what asks other machines must not hold up the rest. */
+  /** Polls each topic in its own loop, so that topics that query other machines do not delay the rest. */
   #begin(): void {
     this.#looking = new AbortController()
     const { signal } = this.#looking
@@ -89,7 +89,7 @@ export class Live {
     const { clock, log } = this.#deps
     while (!signal.aborted) {
       try {
-        this.#note(topic, await this.#looks[topic](signal))
+        this.#note(topic, await this.#pollers[topic](signal))
       } catch (error) {
         if (!signal.aborted) log.debug(`who watches is not told of ${topic}: ${sentenceOf(error)}`)
       }
@@ -110,12 +110,12 @@ export class Live {
   }
 }
 
-/** What a peer says of itself; lists are empty while it is offline, and on a machine that is no member. */
-export function looksAt(
+/** The poll functions for a peer. The lists are empty while it is offline, or if it is not a member. */
+export function pollersOf(
   peer: Pick<Peer, 'status' | 'members' | 'folders'>,
   clock: Clock,
   online: () => Online | undefined,
-): Looks {
+): TopicPollers {
   const isMember = () => online()?.components.members.standing === 'member'
   return {
     status: (signal) => peer.status({ signal }),
@@ -125,7 +125,7 @@ export function looksAt(
   }
 }
 
-/** How fast content moves, from totals that only grow. */
+/** Returns a function that computes the transfer rates since its last call, from cumulative byte counts. */
 export function trafficOf(
   clock: Clock,
   totals: () => { bytesSent: number; bytesReceived: number } | undefined,
@@ -135,7 +135,7 @@ export function trafficOf(
     const now = { atMs: clock.monotonicMs(), ...(totals() ?? { bytesSent: 0, bytesReceived: 0 }) }
     const before = last ?? now
     last = now
-    // Whoever was not looked at for long would be told the mean of that time.
+    // After a gap of more than 10 seconds, report 0: the average over the gap would not be the current rate.
     const seconds = Math.max(now.atMs - before.atMs, 1) / 1000
     const rate = (from: number, to: number) => (seconds > 10 ? 0 : Math.max(0, Math.round((to - from) / seconds)))
     return {

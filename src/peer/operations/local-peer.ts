@@ -1,5 +1,5 @@
-// A peer in this process. It holds the store, and the online part while there is one; each method is a short script over
-// the components. Content operations hold a lease, so that gc never takes what they are working on.
+// The implementation of `Peer` that runs in this process. It owns the store and the online part, and its methods
+// delegate to the components. Content operations hold a lease, so that garbage collection spares their blocks.
 
 import type { CID } from 'multiformats/cid'
 import type { Joined, Left, MemberInfo, PeerConnection, Rotated, RotateOptions } from '../../api/cluster.ts'
@@ -23,64 +23,72 @@ import { sleep } from '../../base/clock.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { runWorkers } from '../../base/worker.ts'
-import { Activities } from '../../core/activities.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { LinksOf } from '../../core/ports.ts'
-import { fetchingAndWriting } from '../../core/progress.ts'
-import { lastName } from '../../core/ref.ts'
-import { times } from '../../core/times.ts'
 import { exportCar } from '../../content/files/read/car.ts'
 import { listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
+import { Activities } from '../../core/activities.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { LinksOf, Passing } from '../../core/ports.ts'
+import { fetchingAndWriting } from '../../core/progress.ts'
+import { lastName } from '../../core/ref.ts'
+import { times } from '../../core/times.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { AccessKeys } from '../access-keys/access-keys.ts'
+import { peerService } from '../autostart/autostart.ts'
+import { ServedFolders } from '../buckets/folders.ts'
+import { Lifecycle } from '../buckets/lifecycle.ts'
+import { Uploads } from '../buckets/uploads.ts'
+import { Devices, wantsPairing } from '../devices/devices.ts'
+import { findingInfos } from '../health/findings/verdict.ts'
+import { Monitor } from '../health/problems/monitor.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
+import { peerKits } from '../kits/kits.ts'
+import { Rpc } from '../kubo/rpc.ts'
+import { Links } from '../links/links.ts'
+import { type LinkReachability, linkReachabilityOf } from '../links/reachability.ts'
+import { Mounts } from '../mounts/mounts.ts'
+import { requireNoMount } from '../mounts/places.ts'
 import { giveRole } from '../node/access/give-role.ts'
 import type { Components } from '../node/assemble.ts'
-import { Belonging } from '../node/online-lifecycle.ts'
 import { learnMachines } from '../node/catch-up.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import { registerKeys } from '../node/objects.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
+import { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
 import { add } from './adding.ts'
-import { peerService } from '../autostart/autostart.ts'
-import { beforeSnapshot, passOn } from './barrier.ts'
+import { beforeSnapshot, publishPending } from './barrier.ts'
 import { importContent, rootOf, type Source, writeContent } from './content.ts'
 import { Dag } from './dag.ts'
-import { Devices, wantsPairing } from '../devices/devices.ts'
 import { peerDisks } from './disks.ts'
-import { findingInfos } from '../health/findings/verdict.ts'
 import { attributesOfRef, peerFolders, withPlaces } from './folders/folders.ts'
-import { invitation } from './invited.ts'
-import { AccessKeys } from '../access-keys/access-keys.ts'
-import { peerKits } from '../kits/kits.ts'
-import { Links } from '../links/links.ts'
-import { type Opening, openingOf } from '../links/reachability.ts'
-import { Live, looksAt } from './live.ts'
-import { Mounts } from '../mounts/mounts.ts'
-import { requireNoMount } from '../mounts/places.ts'
-import { peerNames } from './names.ts'
 import { Operations } from './in-flight.ts'
+import { invitation } from './invited.ts'
+import { Live, pollersOf } from './live.ts'
+import { peerNames } from './names.ts'
 import { manageOrphans } from './orphans.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
-import { calledBy, listPins, type PinningDeps, pinContent, pinStatus, requireWish, waitForCopies } from './pins.ts'
+import {
+  defaultLabelOf,
+  listPins,
+  type PinningDeps,
+  pinContent,
+  pinStatus,
+  requireValidPinRequest,
+  waitForCopies,
+} from './pins.ts'
 import { previewChange } from './preview.ts'
-import { Monitor } from '../health/problems/monitor.ts'
 import { Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
-import { Rpc } from '../kubo/rpc.ts'
-import { ServedFolders } from '../buckets/folders.ts'
-import { Lifecycle } from '../buckets/lifecycle.ts'
-import { Uploads } from '../buckets/uploads.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
 import { peerSetup, type SetupDeps } from './setup/setup.ts'
 import { stat } from './stat.ts'
 import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
-import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
 import { peerTrash } from './trash.ts'
 import { verifyStore } from './verify.ts'
 import { peerWait } from './wait/wait.ts'
@@ -100,7 +108,7 @@ export class LocalPeer implements Peer {
   readonly kits: Peer['kits']
   readonly keys: AccessKeys
   readonly devices: Devices
-  /** For the adapters of other protocols. */
+  /** Folder access for protocol adapters such as S3 and WebDAV. */
   readonly served: ServedFolders
   readonly uploads: Uploads
   readonly rpc: Rpc
@@ -113,17 +121,17 @@ export class LocalPeer implements Peer {
   readonly wait: Peer['wait']
   readonly alerts: Peer['alerts']
   readonly #monitor: Monitor
-  /** Who can open links. */
-  readonly opening: Opening
+  /** Determines from where this machine's links can be reached. */
+  readonly opening: LinkReachability
   /** Resolves when the peer has ended by itself, with the reason. */
   readonly ended: Promise<Error>
-  readonly #belonging: Belonging
-  /** Whoever serves the page says here where it is. */
+  readonly #lifecycle: OnlineLifecycle
+  /** Issues sign-in links to the web page. The HTTP server stores its addresses here. */
   readonly page: PageLinks
   readonly #live: Live
   readonly #trash: ReturnType<typeof peerTrash>
 
-  /** `opened` is what must be closed after this peer: the store and the lock. */
+  /** `opened` holds the store and the home directory's lock, which are closed after this peer. */
   constructor(
     ports: OnlineDeps & Pick<ThumbnailsDeps, 'thumbnailCache'> & Pick<SetupDeps, 'openOther'>,
     config: Config,
@@ -169,24 +177,24 @@ export class LocalPeer implements Peer {
     this.alerts = { test: this.#monitor.alerts.test, dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
     const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
-    this.#belonging = new Belonging({ ...deps, ...hooks }, config)
-    this.opening = openingOf(deps, this.#belonging)
-    const linked = { reading: this.reading, opening: this.opening, peer: this.#belonging }
+    this.#lifecycle = new OnlineLifecycle({ ...deps, ...hooks }, config)
+    this.opening = linkReachabilityOf(deps, this.#lifecycle)
+    const linked = { reading: this.reading, opening: this.opening, peer: this.#lifecycle }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
     const pins = (options: Abortable) => listPins(this.#pinning, options)
     this.overview = new Overview({ ...parts, ...settings, pins, safety })
     this.service = peerService(parts)
     this.setup = peerSetup(this, parts)
-    this.disks = peerDisks({ ...parts, followDisks: () => this.#belonging.followDisks() })
+    this.disks = peerDisks({ ...parts, followDisks: () => this.#lifecycle.followDisks() })
     const trash = { pinning: () => this.#pinning, online: () => this.#online }
     this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
     this.wait = peerWait({ ...parts, ...settings, ...trash, findings })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
-    this.#live = new Live(deps, looksAt(this, deps.clock, settings.online))
+    this.#live = new Live(deps, pollersOf(this, deps.clock, settings.online))
     guardOperations(this, { home: deps.home, online: () => this.#online })
     this.#scope.use(opened)
-    this.#scope.use(this.#belonging)
+    this.#scope.use(this.#lifecycle)
     this.#scope.use(this.#monitor)
     this.#scope.use(this.thumbnails)
     this.#scope.defer(() => this.#operations.stop())
@@ -195,16 +203,16 @@ export class LocalPeer implements Peer {
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
 
-  readonly follow: Belonging['follow'] = (attach) => this.#belonging.follow(attach)
+  readonly follow: OnlineLifecycle['follow'] = (attach) => this.#lifecycle.follow(attach)
 
   /** The settings in force. */
   get settings(): Config {
-    return this.#belonging.config
+    return this.#lifecycle.config
   }
 
   async goOnline(): Promise<void> {
-    await this.#belonging.open()
-    await this.#belonging.finishJoin()
+    await this.#lifecycle.open()
+    await this.#lifecycle.finishJoin()
     const lifecycle = new Lifecycle({ ...this.#deps, uploads: this.uploads, objects: () => this.#online?.objects })
     const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
     runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
@@ -212,7 +220,7 @@ export class LocalPeer implements Peer {
     this.mounts.resume()
   }
 
-  /** What machines are called; changes as others tell. */
+  /** The names of the machines. The map is updated as they publish new names. */
   get machineNames(): MachineNames {
     return this.#needOnline().machines.names
   }
@@ -239,15 +247,16 @@ export class LocalPeer implements Peer {
   pinAdd(ref: string, options: PinOptions = {}): Promise<PinInfo> {
     return this.#operations.run(options, async (signal) => {
       const kept = { ...options, signal }
-      requireWish(this.#pinning, options)
+      requireValidPinRequest(this.#pinning, options)
       const { cid, info } = await this.reading.run(ref, 'pin add', kept, async (content, resolved, signal) => {
         const { cid } = await resolvePath(content, resolved, { signal })
-        // Content from elsewhere may include a file that a private folder has too; a block that was put here must not reveal one.
+        // Fetched content may happen to include a file that a private folder also has, which is allowed. But a block
+        // that a client stored here (`loose`) must not link into a private folder: the fetch would reveal the CID.
         const { loose } = this.#deps.store
         const linksOf: LinksOf = (block) =>
           loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
         await content.bring(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
-        const label = calledBy(ref)
+        const label = defaultLabelOf(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
       })
       return (await waitForCopies(this.#pinning, cid, options, kept)) ?? info
@@ -278,7 +287,7 @@ export class LocalPeer implements Peer {
     return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
       const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined
       const attributesAt = await attributesOfRef(folders, content, { ref, path: resolved.path, signal })
-      // Recorded pieces are served to other machines.
+      // For private content, do not record where its blocks are in the written files, or they would be served to peers.
       const writing = resolved.space ? { ...deps, pieces: undefined } : deps
       const requirePlace = (path: string): Promise<void> =>
         requireNoMount(deps, path, 'write it elsewhere and copy it in')
@@ -292,11 +301,12 @@ export class LocalPeer implements Peer {
     })
   }
 
-  async *cat(ref: string, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    const { offset, length } = options
+  /** With `isPassing`, a chunk is valid only until the next one is read. */
+  async *cat(ref: string, options: CatOptions & Passing = {}): AsyncGenerator<Uint8Array> {
+    const { offset, length, isPassing = false } = options
     yield* this.reading.stream(ref, 'cat', options, async function* (content, resolved, signal) {
       const target = await resolvePath(content, resolved, { signal })
-      yield* readFile(content, target.cid, { offset, length, signal })
+      yield* readFile(content, target.cid, { offset, length, isPassing, signal })
     })
   }
 
@@ -359,14 +369,16 @@ export class LocalPeer implements Peer {
       let unshared: NonNullable<Left['unshared']> = []
       const prepare = async (signal: AbortSignal): Promise<void> => {
         const deps = { ...this.#deps, mounts: () => this.mounts }
-        unshared = await passOn(deps, this.#online?.folders, { ...options, insists: true, signal })
+        unshared = await publishPending(deps, this.#online?.folders, { ...options, insists: true, signal })
       }
-      const left = await this.#belonging.leave({ ...options, prepare, signal })
+      const left = await this.#lifecycle.leave({ ...options, prepare, signal })
       return { ...left, ...(unshared.length > 0 && { unshared }) }
     })
   }
 
   forget(peer: string, options: Parameters<Peer['forget']>[1] = {}): Promise<{ peerId: PeerId }> {
+    const hub = this.#lifecycle.forgetHub(peer)
+    if (hub) return hub
     this.#needMember()
     return this.#naming([peer], options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
   }
@@ -378,8 +390,12 @@ export class LocalPeer implements Peer {
     })
 
   connect(address: string, options: Abortable = {}): Promise<{ peerId: PeerId }> {
-    const { network } = this.#needOnline().host
-    return this.#operations.run(options, async (signal) => ({ peerId: await network.connect(address, { signal }) }))
+    const { host, knownHubs } = this.#needOnline()
+    return this.#operations.run(options, async (signal) => {
+      const peerId = await host.network.connect(address, { signal })
+      await knownHubs.note(peerId, address)
+      return { peerId }
+    })
   }
 
   readonly invite: Peer['invite'] = (options = {}) =>
@@ -400,14 +416,14 @@ export class LocalPeer implements Peer {
   join(line: string, options: Abortable = {}): Promise<Joined> {
     return this.#operations.run(options, (signal) => {
       this.mounts.requireNone()
-      return this.#belonging.join(line, { signal })
+      return this.#lifecycle.join(line, { signal })
     })
   }
 
-  readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#belonging.preview(line)
+  readonly joinPreview: Peer['joinPreview'] = ({ line } = {}) => this.#lifecycle.preview(line)
 
   rotate({ exclude = [], ...options }: RotateOptions = {}): Promise<Rotated> {
-    return this.#naming(exclude, options, (signal) => this.#belonging.rotate(exclude, { signal }))
+    return this.#naming(exclude, options, (signal) => this.#lifecycle.rotate(exclude, { signal }))
   }
 
   status(): Promise<Status>
@@ -451,27 +467,27 @@ export class LocalPeer implements Peer {
   readonly ui: Peer['ui'] = async (options = {}) =>
     wantsPairing(options) ? await this.devices.pair(options) : { url: this.page.link() }
   readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
-  /** What `stop` does. A host that must close its own servers first replaces it. */
+  /** The implementation of `stop`. A program that must close its own servers first replaces this function. */
   shutDown = (): Promise<void> => this.#scope.close()
 
   config(key?: string, value?: string): Promise<Partial<Config>> {
-    return this.#belonging.configure(key, value)
+    return this.#lifecycle.configure(key, value)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#scope.close()
   }
 
-  /** Nothing can be kept any more, so nobody may count on this peer. What still wants to be written on the way out fails. */
+  /** Stops the peer when its home directory is gone, so that others stop relying on it. Errors on close are ignored. */
   async #end(why: Error): Promise<Error> {
     this.#deps.log.warn(why.message)
     await this.#operations.stop(why)
-    // Meanwhile whoever asked for something hears why it failed.
+    // The wait also gives clients with pending requests time to receive the error.
     await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
     return why
   }
 
-  /** Runs an operation that looks up these machines. */
+  /** Runs an operation that looks up machines by name, after asking the members for any name that is unknown here. */
   #naming<T>(machines: readonly string[], options: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#operations.run(options, async (signal) => {
       await learnMachines(this.#needOnline(), machines, { clock: this.#deps.clock, signal })
@@ -491,15 +507,15 @@ export class LocalPeer implements Peer {
   }
 
   #needOnline(): Online {
-    return this.#belonging.need()
+    return this.#lifecycle.need()
   }
 
   get #online(): Online | undefined {
-    return this.#belonging.online
+    return this.#lifecycle.online
   }
 
   get #config(): Config {
-    return this.#belonging.config
+    return this.#lifecycle.config
   }
 
   get #own(): OwnFacts {

@@ -1,24 +1,24 @@
-// The names of a running peer as commands and programs use them: each call is an operation, which ends with the peer. Names of
-// the cluster are its members'; IPNS is everybody's who has a DHT, in the open network too.
+// The operations on names, which are aborted when the peer stops. The cluster's names are available only to its
+// members; IPNS works on any peer with a DHT, also in the open network.
 
 import type { CID } from 'multiformats/cid'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { parsePolicy, watchNames } from '../../content/records/names.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import { parseRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { ipnsInfo } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
-import type { Belonging } from '../node/online-lifecycle.ts'
 import { requireMember } from '../node/membership.ts'
 import type { OnlineDeps } from '../node/online.ts'
-import { parsePolicy, watchNames } from '../../content/records/names.ts'
-import { ipnsInfo } from '../../network/routing/ipns.ts'
+import type { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import type { Operations } from './in-flight.ts'
-import { type Namers, publishable } from './refs.ts'
+import { type NameResolvers, publishable } from './refs.ts'
 
 export interface NamesDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
-  follow: Belonging['follow']
+  follow: OnlineLifecycle['follow']
   operations: Operations
   /** Throws NO_PEER while the peer is offline. */
   needOnline: () => Pick<Components, 'names' | 'ipns' | 'members'>
@@ -31,7 +31,7 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
       operations.run(options, async (signal) => {
         const components = needOnline()
         const { ipns, members } = components
-        const value = await publishable(ref, namersOf(components), members.self, { signal })
+        const value = await publishable(ref, resolversOf(components), members.self, { signal })
         const { record, servers } = await ipns.publish(value, { ...given({ lifetimeMs }), signal })
         return { ...ipnsInfo(members.self, record), servers }
       }),
@@ -65,34 +65,37 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
   }
 }
 
-/** What resolves the names in a REF. That of the cluster throws NO_MEMBER where there is none. */
-export function namersOf(
+/** The resolvers for the names in a REF. Looking up a cluster name throws NO_MEMBER on a non-member. */
+export function resolversOf(
   components: Pick<Components, 'names' | 'ipns' | 'members'> & Partial<Pick<Components, 'pins'>>,
   folders?: Pick<AllFolders, 'picture'>,
-): Namers {
+): NameResolvers {
   return {
     folder: async (name, options) =>
       await folders?.picture(name, options).catch((error: unknown) => {
-        // Who was forgotten while it ran still has its folders, and nobody answers it: that is the reason to tell.
+        // A peer that was forgotten while running still has its folders, but gets no answers. Report that cause.
         requireMember(components)
         throw error
       }),
-    called: async (label, options) =>
-      components.members.standing === 'member' ? ((await components.pins?.called(label, options)) ?? []) : [],
+    pinsLabeled: async (label, options) =>
+      components.members.standing === 'member' ? ((await components.pins?.findByLabel(label, options)) ?? []) : [],
     names: { get: (name, options) => requireMember(components).names.get(name, options) },
     ipns: components.ipns,
   }
 }
 
-/** The same from what this machine has: its replica of the names, and the folders that are open here. */
-export function localNamers({ names }: Pick<Components, 'names'>, folder: NonNullable<Namers['folder']>): Namers {
+/** Like `resolversOf`, but uses only this machine's replica of the names and its open folders. */
+export function localResolvers(
+  { names }: Pick<Components, 'names'>,
+  folder: NonNullable<NameResolvers['folder']>,
+): NameResolvers {
   const resolve = (): never => {
     throw new NodeError('REQUEST_INVALID', 'an IPNS name cannot be resolved offline')
   }
   return { folder, names: { get: async (name) => names.peek(name) }, ipns: { resolve } }
 }
 
-/** Throws STILL_NAMED if a name shows this content, or something below it. */
+/** Throws STILL_NAMED if a name points at this content, or at a path inside it. */
 export async function requireUnnamed(
   { members, names }: Pick<Components, 'members' | 'names'>,
   cid: CID,
@@ -117,7 +120,7 @@ function rootIn(value: string): string | undefined {
 
 type Given<T> = { [K in keyof T]: Exclude<T[K], undefined> }
 
-/** Without the options that are there and undefined. */
+/** Removes the options whose value is undefined. */
 function given<T extends object>(options: T): Given<T> {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Given<T>
 }

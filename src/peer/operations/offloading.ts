@@ -1,22 +1,22 @@
-// A block writer for `add --offload` that hands content to other members while it is still being read, so that the content
-// may be larger than this machine. Each full group is published, and its blocks are deleted here once others have proven
-// their copies. Content that fits into one group is written as usual.
+// A block writer for `add --offload` that hands content to other members while it is still being read, so that the
+// content may be larger than this machine. Each full group is published, and its blocks are deleted here once others
+// have proven their copies. Content that fits into one group is written as usual.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { Turns } from '../../base/turns.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import type { Pool } from '../../content/pins/pool.ts'
+import { isMoving } from '../../content/pins/safety/verdict.ts'
 import { type Block, codecs, impliedBytes } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { kindOf } from '../../core/walk.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
-import type { Pool } from '../../content/pins/pool.ts'
-import { isMoving } from '../../content/pins/safety/verdict.ts'
 
 export interface OffloadingDeps {
   store: BlockStore
   builder: ReturnType<Pool['builder']>
-  /** Deletes the blocks that nothing keeps. */
+  /** Runs a garbage collection. */
   collect: () => Promise<unknown>
   clock: Clock
 }
@@ -26,9 +26,9 @@ export class OffloadingWriter implements BlockWriter {
   readonly #turns = new Turns()
   #lease: Lease
   #writer: BlockWriter
-  /** The blocks of the open index group, which each new lease has to cover. */
+  /** The inner DAG nodes of the unfinished index group. Each new lease must protect them until it is published. */
   #nodes: CID[] = []
-  /** The others take no more, so the rest stays here. */
+  /** Set once the other members have stopped taking copies. The rest of the content then stays on this machine. */
   #isStalled = false
 
   constructor(deps: OffloadingDeps) {
@@ -71,7 +71,7 @@ export class OffloadingWriter implements BlockWriter {
     return this.#turns.run(() => this.#writer.flush(options))
   }
 
-  /** Publishes the last groups, if there were others. */
+  /** Publishes the last groups, unless all the content fitted into one. */
   async finish(): Promise<void> {
     if (!this.isStreaming) return
     await this.#deps.builder.seal('data')
@@ -84,7 +84,7 @@ export class OffloadingWriter implements BlockWriter {
     this.#lease[Symbol.dispose]()
   }
 
-  /** The lease outlasts the add itself; see `close`. */
+  /** Does nothing, because the lease must last until the content is pinned. `close` ends it. */
   async [Symbol.asyncDispose](): Promise<void> {}
 
   async #handOver(kind: 'data' | 'index', options: Abortable): Promise<void> {
@@ -104,7 +104,7 @@ export class OffloadingWriter implements BlockWriter {
     await collect()
   }
 
-  /** One group may travel while the next is read. */
+  /** Waits until at most one group is unproven, so that one can be transferred while the next is read. */
   async #waitForOthers({ signal }: Abortable): Promise<void> {
     const { builder, clock } = this.#deps
     for (let movingAtMs = clock.monotonicMs(); !this.#isStalled; ) {

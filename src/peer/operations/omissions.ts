@@ -1,10 +1,10 @@
-// What the barrier could not include, as results report it: each with its paths and its reason. Files that nobody expects in a
-// folder, such as ignored ones and sockets, are not reported. Pure.
+// Describes the changes that barrier.ts could not commit to their folders, each with its paths and the reason. Files
+// that users do not expect to be shared, such as ignored files and sockets, are not reported.
 import type { FindingInfo } from '../../api/findings.ts'
 import { counted } from '../../core/units.ts'
 import { type Finding, levelOf } from '../health/findings/causes.ts'
-import { namesText } from './folders/recovered-text.ts'
 import { stagedText } from '../mounts/text.ts'
+import { namesText } from './folders/recovered-text.ts'
 
 export function omissionsOf(findings: readonly Finding[]): FindingInfo[] {
   return findings.flatMap((finding): FindingInfo[] => {

@@ -1,5 +1,5 @@
-// Opens a peer on this machine: takes the lock of its home, reads what the user set, opens the store and, for an online
-// peer, the network. This is where the real ports come from.
+// Opens a peer on this machine: locks its home directory, reads the settings, and opens the store and, for an online
+// peer, the network. The real implementations of the ports are chosen here.
 
 import { existsSync } from 'node:fs'
 import type { Peer } from '../../api/operations.ts'
@@ -9,8 +9,14 @@ import { sentenceOf } from '../../base/errors.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
+import { trySyncWithOneFlush } from '../../content/files/system/many-files.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../content/files/write/written-pieces.ts'
+import { openStore } from '../../content/store/open.ts'
+import { Autostart } from '../autostart/autostart.ts'
+import { realAlertPorts } from '../health/alerts/delivery.ts'
+import { adviceOn, suggestPresence } from '../health/presence/advice.ts'
+import { presenceFacts } from '../health/presence/facts.ts'
 import { finishChange } from '../home/change.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
@@ -18,32 +24,27 @@ import { settingWarning } from '../home/config-warnings.ts'
 import type { Home } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
-import { realEnvironment } from '../node/environment.ts'
-import { openStore } from '../../content/store/open.ts'
-import { realAlertPorts } from '../health/alerts/delivery.ts'
-import { Autostart } from '../autostart/autostart.ts'
-import { followingRenames } from './folders/follow-rename.ts'
-import { plainLinks } from '../links/plain-links.ts'
-import { LocalPeer } from './local-peer.ts'
-import { adviceOn, suggestPresence } from '../health/presence/advice.ts'
-import { presenceFacts } from '../health/presence/facts.ts'
 import { runningPeerOf } from '../http-client/running-peer.ts'
+import { plainLinks } from '../links/plain-links.ts'
+import { realEnvironment } from '../node/environment.ts'
+import { followingRenames } from './folders/follow-rename.ts'
+import { LocalPeer } from './local-peer.ts'
 import type { OpenHome } from './setup/second-home.ts'
 
 export interface OpenOptions extends Abortable {
   home: Home
-  /** False: only the store, for a moment. */
+  /** False opens only the store, for a short command. */
   online: boolean
-  /** Which command holds the home, for others that want it. */
+  /** The command that locks the home directory. It is shown to other processes that want the lock. */
   doing: string
-  /** Settings that go before config.json. */
+  /** Settings that override config.json. */
   flags?: Partial<Config>
   log?: Log
   /** Alerts may appear on the desktop. Default: no. */
   hasDesktop?: boolean
 }
 
-/** A command holds the home for moments, a second one can wait for it; a peer that starts should not hang for long. */
+/** How long to wait for the home directory's lock: enough for a short command to finish, without seeming to hang. */
 const lockWaitMs = 10_000
 
 /** Throws ALREADY_RUNNING, HOME_BUSY, HOME_INVALID, CONFIG_INVALID, and what store and network throw. */
@@ -60,10 +61,11 @@ export async function openPeer({
   await home.make()
   const deps = { home, clock: systemClock, random: systemRandom, log, linksOf, hubPort: { port: undefined } }
   scope.defer(await withReserve(home, () => lockHome(deps, { doing, waitMs: lockWaitMs, signal })))
-  // Keys alone may have been put into a new home by hand.
+  // An identity key alone does not prove earlier use: the user may have copied it into a new home directory.
   const wasUsed = existsSync(home.at('identity.key')) && ['blocks', 'reserve'].some((name) => existsSync(home.at(name)))
   await makeReserve(deps)
-  const store = scope.use(await withReserve(home, () => openStore(deps, { directory: home.path, wasUsed })))
+  const storeDeps = { ...deps, trySyncWithOneFlush }
+  const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
   scope.defer(home.guard(() => store.requireHome()))
   await finishChange({ home, store })
   const settings = await readSettings(home)
@@ -82,7 +84,7 @@ export async function openPeer({
   }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
   const links = { plainLinks: () => plainLinks({ ...deps, store }) }
-  // A program may have switched these off without saving that.
+  // A second peer that `setup` opens inherits these: flags may have turned them off without changing config.json.
   const local = { mdns: config.mdns, upnp: config.upnp }
   const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
   const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther }, config, scope.move())

@@ -1,16 +1,16 @@
-// `pin orphans`: the copies without a record on all machines that answer, of plain and of private content, and an admin's decision
-// about one of them. src/content/pins/reconcile/orphans.ts explains how they arise.
+// `pin orphans`: lists the plain and private copies that have no record, on all machines that answer, and lets an admin
+// restore or release one. src/content/pins/reconcile/orphans.ts explains how they arise.
 
 import { CID } from 'multiformats/cid'
 import type { OrphanInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import type { AllFolders } from '../../folders/registry/all-folders.ts'
-import { NodeError } from '../home/errors.ts'
-import type { Components } from '../node/assemble.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import { pinSetPrefix } from '../../content/pins/group-keys.ts'
 import type { Orphan, Ruled } from '../../content/pins/messages.ts'
 import type { Pins } from '../../content/pins/pins.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
 
 type Pools = Pick<Components, 'pins' | 'vault'>
 
@@ -18,7 +18,10 @@ export function orphansHere(components: Pools): Orphan[] {
   return allPins(components).flatMap((pins) => pins.orphansHere())
 }
 
-/** Returns the orphans that remain. Throws REF_NOT_FOUND for an unknown ID, and PINS_UNREACHED if the decision did not take effect. */
+/**
+ * Returns the orphans that remain. Throws REF_NOT_FOUND for an unknown ID, and PINS_UNREACHED if the decision did not
+ * take effect.
+ */
 export async function manageOrphans(
   components: Pools,
   folders: () => AllFolders,
@@ -34,7 +37,7 @@ export async function manageOrphans(
       'REF_NOT_FOUND',
       "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
     )
-  // Only some of its records may have been lost.
+  // Refuse to release an orphan whose pin or folder still exists, as happens if only some of its records were lost.
   const cid =
     before.find((one) => one.id === release && one.cid)?.cid ??
     (release?.startsWith(pinSetPrefix) ? await components.pins.pinOfSet(release, { signal }) : undefined)

@@ -1,6 +1,6 @@
-// What is kept, and by whom. On a member a pin is a wish of the whole cluster, which src/pins fulfils; on a hub, in an open
-// network and without a running peer it is a root of the own store. This file turns the wishes of a caller into either, and
-// tells both in the same shape. It copies nothing itself.
+// Pinning, unpinning and listing pins. On a member, a pin is a request to the whole cluster, which src/content/pins
+// replicates. On a hub, in an open network, or without a running peer, it is only a root in the local store. This file
+// chooses between the two, and reports both as `PinInfo`.
 
 import { CID } from 'multiformats/cid'
 import type { Added, KeepOptions } from '../../api/content.ts'
@@ -9,6 +9,13 @@ import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { measureDag } from '../../content/files/read/dag.ts'
+import { PinsError } from '../../content/pins/errors.ts'
+import type { Pins } from '../../content/pins/pins.ts'
+import type { Roots } from '../../content/pins/ports.ts'
+import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
+import { upgradeText } from '../../content/pins/upgrades.ts'
+import type { Store } from '../../content/store/open.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Progress } from '../../core/progress.ts'
@@ -16,45 +23,37 @@ import { lastName, parseRef } from '../../core/ref.ts'
 import { superseded } from '../../core/roots.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, lastDateMs } from '../../core/units.ts'
-import { measureDag } from '../../content/files/read/dag.ts'
-import { NodeError } from '../home/errors.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import { lostText } from '../health/findings/sentences.ts'
+import { lostFilesOfPin } from '../health/lost.ts'
+import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
-import { PinsError } from '../../content/pins/errors.ts'
-import type { Pins } from '../../content/pins/pins.ts'
-import type { Roots } from '../../content/pins/ports.ts'
-import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
-import { upgradeText } from '../../content/pins/upgrades.ts'
-
-import type { Store } from '../../content/store/open.ts'
-import { lostText } from '../health/findings/sentences.ts'
-import { lostFilesOfPin } from '../health/lost.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>
   components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
   clock: Clock
-  /** Copies of a pin that says nothing else. */
+  /** The default number of copies of a pin. */
   copies: number
 }
 
-export interface PinWish extends KeepOptions {
+export interface PinRequestOptions extends KeepOptions {
   offload?: boolean | undefined
-  /** What people call it. */
+  /** The name that lists show for the pin. */
   label?: string | undefined
 }
 
-/** True if it says more than that something shall be kept. */
-export function wishes({ copies, wait, expiresMs, offload = false }: PinWish): boolean {
+/** True if the request has options that need a cluster: copies, waiting, an expiry or offloading. */
+export function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequestOptions): boolean {
   return copies !== undefined || wait !== undefined || expiresMs !== undefined || offload
 }
 
 /** Throws COPIES_INVALID, REQUEST_INVALID, NO_PEER and NO_MEMBER before any work is done. */
-export function requireWish(pinning: PinningDeps, wish: PinWish): void {
-  if (!wishes(wish)) return
-  const { copies, wait, expiresMs } = wish
+export function requireValidPinRequest(pinning: PinningDeps, request: PinRequestOptions): void {
+  if (!hasClusterOptions(request)) return
+  const { copies, wait, expiresMs } = request
   requireCount('copies', copies)
   requireCount('wait', wait)
   const wanted = copies ?? pinning.copies
@@ -75,13 +74,13 @@ function requireCount(name: string, count: number | undefined): void {
 }
 
 /**
- * Keeps a DAG, all of whose blocks are here and in a lease. Durable here, and asked of the others, when it resolves. What
- * `dagBytes` does not say, bytes of all blocks, each counted once, is measured.
+ * Pins a DAG whose blocks are all stored here and leased. When it resolves, the pin is durable here and the other
+ * members have been asked for copies. `dagBytes` is the total size of the distinct blocks; it is measured if omitted.
  */
 export async function pinContent(
   pinning: PinningDeps,
   cid: CID,
-  wish: PinWish,
+  request: PinRequestOptions,
   {
     dagBytes,
     ...options
@@ -96,30 +95,30 @@ export async function pinContent(
     return { ...localInfo(pinning, cid), ...(note && { note }) }
   }
   const sizeBytes = dagBytes ?? (await measureDag(pinning.store, cid, { signal })).dagBytes
-  const { copies, expiresMs, offload } = wish
-  const label = wish.label === undefined ? undefined : labelOf(wish.label)
+  const { copies, expiresMs, offload } = request
+  const label = request.label === undefined ? undefined : labelOf(request.label)
   const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }
   const pinned = await pins.pin(cid, { ...given, ...options })
-  // Who waits for copies hears later why there are none.
-  const status = (isWaiting(wish) ? undefined : await pins.outlook(cid, { signal })) ?? pinned
-  return { ...status, ...noteOf(pinning, wish, status) }
+  // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
+  const status = (isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })) ?? pinned
+  return { ...status, ...noteOf(pinning, request, status) }
 }
 
-/** The pins of a member, if enough others can take content while it is still being added. */
+/** The cluster's pins, if enough other members can take content while it is still being added; else undefined. */
 export async function streamingPins(
   pinning: PinningDeps,
-  { copies, signal }: PinWish & Abortable,
+  { copies, signal }: PinRequestOptions & Abortable,
 ): Promise<Pins | undefined> {
   const pins = clusterPins(pinning)
   const others = pinning.components?.members.members().filter(({ peer, state, capacity, liveness }) => {
     return peer !== pinning.components?.members.self && state === 'joined' && capacity > 0 && liveness !== 'dead'
   })
-  if (!pins || (others?.length ?? 0) < (copies ?? usualCopies(pinning))) return undefined
+  if (!pins || (others?.length ?? 0) < (copies ?? defaultOffloadCopies(pinning))) return undefined
   return (await pins.pool.upgrades.check({ signal })).length === 0 ? pins : undefined
 }
 
-/** What lists call the content of a REF: its last name, and nothing where that is a CID. */
-export function calledBy(ref: string): string | undefined {
+/** The default label for a pin of this REF: its last path segment, or undefined if that is a CID. */
+export function defaultLabelOf(ref: string): string | undefined {
   const name = lastName(ref)
   try {
     return parseRef(name) && undefined
@@ -128,45 +127,45 @@ export function calledBy(ref: string): string | undefined {
   }
 }
 
-/** As much of a name as a pin may have. */
+/** Truncates a name to the longest label that a pin may have. */
 function labelOf(name: string): string | undefined {
   return name.toWellFormed().slice(0, limits.pinLabelCharactersMax).toWellFormed() || undefined
 }
 
-function isWaiting({ wait, offload }: PinWish): boolean {
+function isWaiting({ wait, offload }: PinRequestOptions): boolean {
   return wait !== undefined || offload === true
 }
 
 /**
- * Waits for as many holders as the wish says, and with `offload` for all that are wanted; then no copy need stay here. Throws
- * COPIES_UNAVAILABLE.
+ * Waits for `wait` holders. With `offload`, waits until other members hold all wanted copies, and then releases the
+ * local one. Throws COPIES_UNAVAILABLE.
  */
 export async function waitForCopies(
   pinning: PinningDeps,
   cid: CID,
-  wish: PinWish,
-  { signal, onProgress: tell }: LongOptions,
+  request: PinRequestOptions,
+  { signal, onProgress: report }: LongOptions,
 ): Promise<PinInfo | undefined> {
   const pins = clusterPins(pinning)
-  // Whoever gives up waiting has seen by then what is pinned already.
-  const onProgress = tell && ((progress: Progress) => tell({ ...progress, note: noted(cid, progress) }))
-  const count = Math.max(wish.wait ?? 0, wish.offload ? (wish.copies ?? usualCopies(pinning)) : 0)
+  // Include the CID in the progress, so that a user who cancels the wait knows what has been pinned.
+  const onProgress = report && ((progress: Progress) => report({ ...progress, note: noted(cid, progress) }))
+  const count = Math.max(request.wait ?? 0, request.offload ? (request.copies ?? defaultOffloadCopies(pinning)) : 0)
   if (!pins || count === 0) return undefined
   const onStalled = async (info: PinInfo): Promise<void> => {
     const lost = await lostFilesOfPin(pinning.components!, info, { isStalled: true, signal })
-    // A machine that is away may bring the blocks back.
+    // Fail only if files are lost and no offline machine could still have their blocks.
     if (lost?.away.length !== 0) return
     throw new PinsError('COPIES_UNAVAILABLE', `no copy of ${cid} can be made: ${lostText(lost)}; add it again`)
   }
   const options = { signal, onProgress, onStalled }
-  const status = wish.offload
+  const status = request.offload
     ? await handOver(pinning, pins, { ...options, cid, count })
     : await pins.wait(cid, count, options)
-  return { ...status, ...noteOf(pinning, wish, status) }
+  return { ...status, ...noteOf(pinning, request, status) }
 }
 
-// A copy that this peer holds for the cluster, from an earlier pin, goes once another holder is found; its own, once all others
-// have proven that they have theirs.
+// Waits until `count` other members have proven their copies, and then releases this peer's own. If this peer is also a
+// holder because of an earlier pin, that replica is released once another holder is found.
 async function handOver(
   pinning: PinningDeps,
   pins: Pins,
@@ -181,7 +180,7 @@ async function handOver(
           retryable: true,
         })
       const status = await pins.wait(cid, count, options)
-      if (heldByOthers(pinning, status) >= count && (await pins.letGo(cid, { signal }))) return status
+      if (heldByOthers(pinning, status) >= count && (await pins.releaseOwnCopy(cid, { signal }))) return status
       await sleep(pinning.clock, times.pinWaitMs, signal)
     }
   } catch (error) {
@@ -204,15 +203,15 @@ export async function unpinContent(
   { now = false, isAutomatic, signal }: Abortable & { now?: boolean | undefined; isAutomatic?: boolean },
 ): Promise<PinInfo> {
   const pins = clusterPins(pinning)
-  const wished = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
-  // What the cluster has kept, src/pins lets go of, on this peer too.
+  const wasRequested = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
+  // Only a local pin is removed here. src/content/pins releases a cluster pin, including this peer's copy.
   const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
-  if (!wished && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
+  if (!wasRequested && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
     throw notPinned(cid)
-  return keptByNobody(cid.toString())
+  return unpinnedInfo(cid.toString())
 }
 
-export function keptByNobody(cid: string): PinInfo {
+export function unpinnedInfo(cid: string): PinInfo {
   return { ...nowhere, cid, copies: 0, held: 0, holders: [], state: 'held' }
 }
 
@@ -233,15 +232,15 @@ export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortab
   return localInfo(pinning, cid)
 }
 
-/** What an answer to `add` says of the pin. */
+/** The fields about the pin in the result of `add`. */
 export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note'> {
   if (!info) return {}
   const note = info.note === undefined ? {} : { note: info.note }
-  // What this peer keeps alone is no copy of anybody's.
+  // A local pin, which has no size, has no copies in the cluster to report.
   return info.size === null ? note : { copies: info.copies, held: info.held, ...note }
 }
 
-/** All pins of the cluster, then what this peer keeps and the cluster does not; or all that was removed and can be restored. */
+/** Lists the cluster's pins, then the local-only ones. With `removed`, lists the pins that can be restored instead. */
 export async function* listPins(
   pinning: PinningDeps,
   options: Abortable & { removed?: boolean | undefined },
@@ -256,7 +255,7 @@ export async function* listPins(
     if (!(await clusterPins(pinning)?.isRemoved(cid, options))) yield localInfo(pinning, cid)
 }
 
-/** The pins of a member; undefined on a peer that has only itself. */
+/** The cluster's pins; undefined if this peer is offline or not a member. */
 export function clusterPins({ components }: PinningDeps): Pins | undefined {
   return components?.members.standing === 'member' ? components.pins : undefined
 }
@@ -285,20 +284,20 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
 
 const nowhere = { size: null, places: [], bytesToGo: 0, bytesPerSecond: 0 }
 
-/** Members that may hold something, without those in `except`. */
+/** Counts the members that can hold copies, other than `except`. */
 export function holdersPossible({ components }: PinningDeps, except: PeerId | undefined): number {
   const members = components?.members.members() ?? []
   return members.filter(({ peer, state, capacity }) => state === 'joined' && capacity > 0 && peer !== except).length
 }
 
-/** The most that any member gives. */
+/** The largest capacity of any member. */
 function largestRoom({ components }: PinningDeps): number {
   const members = components?.members.members().filter(({ state }) => state === 'joined') ?? []
   return members.reduce((most, { capacity }) => Math.max(most, capacity), 0)
 }
 
-/** What others shall hold of a pin that says nothing else before this peer lets go of it. */
-function usualCopies(pinning: PinningDeps): number {
+/** The default number of copies that other members must hold before an offloaded pin is released here. */
+function defaultOffloadCopies(pinning: PinningDeps): number {
   return Math.max(1, Math.min(pinning.copies, holdersPossible(pinning, pinning.components?.members.self)))
 }
 
@@ -308,8 +307,9 @@ function noted(cid: CID, { note }: Progress): string {
 
 const ordinals = ['first', 'second', 'third']
 
-// Only whoever asked for a number hears that there are too few members; the usual one means as many as there are.
-function noteOf(pinning: PinningDeps, { copies, offload }: PinWish, status: PinInfo): { note?: string } {
+// Explains why a pin lacks copies. Too few members are mentioned only if the caller asked for a number of copies,
+// because the default adapts to the size of the cluster.
+function noteOf(pinning: PinningDeps, { copies, offload }: PinRequestOptions, status: PinInfo): { note?: string } {
   const { held, places, why } = status
   const sizeBytes = status.size ?? 0
   const { self, trouble } = pinning.components?.members ?? {}
@@ -317,9 +317,9 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinWish, status: PinI
   const most = largestRoom(pinning)
   if (sizeBytes > most && status.groups === undefined) {
     const pending = clusterPins(pinning)?.pool.upgrades.pending() ?? []
-    const mend = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
+    const advice = pending.length > 0 ? upgradeText('spreading it', pending) : "raise 'capacity' on some machines"
     return {
-      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(most)}; ${mend}`,
+      note: `only this machine keeps it: it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(most)}; ${advice}`,
     }
   }
   const possible = holdersPossible(pinning, offload ? self : undefined)

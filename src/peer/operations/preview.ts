@@ -1,13 +1,13 @@
-// What a change of members would move, before anybody makes it. The change comes as people write it (`leave`, `forget=PEER`,
-// `zone=NAME`); nothing is changed here.
+// Previews which data a membership change would move, without making the change. It parses the change as the user
+// types it: `leave`, `forget=PEER` or `zone=NAME`.
 import type { PreviewInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import type { Change } from '../../content/pins/ports.ts'
 import { type Config, parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { memberNamed } from '../node/membership.ts'
-import type { Change } from '../../content/pins/ports.ts'
 
 type Cluster = Pick<Components, 'members' | 'pins'>
 

@@ -1,21 +1,21 @@
-// Reading content by REF, each time as one operation of the peer: what the REF means is found out, a lease keeps what is read from a
-// collection, and blocks that are not here are fetched. It ends with the caller's signal, and when the peer stops.
+// Reads content by REF. Each read is one operation of the peer: it resolves the REF, takes a lease against garbage
+// collection, and fetches missing blocks. It is aborted by the caller's signal, or when the peer stops.
 
 import type { CID } from 'multiformats/cid'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, isPrivateBlock } from '../../core/block.ts'
 import type { BlockStore, FetchOptions } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
 import type { Config } from '../home/config.ts'
 import { dnslinksIn } from '../home/dnslinks.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
-import { localNamers, namersOf } from './names.ts'
 import type { Operations } from './in-flight.ts'
+import { localResolvers, resolversOf } from './names.ts'
 import { resolveRef } from './refs.ts'
 
 export interface ReadingDeps {
@@ -24,10 +24,13 @@ export interface ReadingDeps {
   peer: { readonly settings: Pick<Config, 'dnslinks'> }
 }
 
-/** Operations that use each block as it arrives, so that what they fetch is only cached. The others rely on the store keeping it. */
+/**
+ * Operations that use each block as it arrives, so that fetched blocks need only be cached. All other operations need
+ * the blocks to stay in the store until they end.
+ */
 const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 
-/** Operations that would make content known to other machines. */
+/** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
 const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
 
 export interface Resolved extends Ref {
@@ -36,11 +39,11 @@ export interface Resolved extends Ref {
 }
 
 export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
-  /** Whoever asks has not shown that it may use this peer, so a CID does not lead into a private folder. */
+  /** The caller is not authenticated, so a CID is not looked up in private folders. */
   isAnonymous?: boolean | undefined
   /** No other machine is asked. */
   offline?: boolean | undefined
-  /** What the REF means, if the caller knows that already. */
+  /** The resolved REF, if the caller already has it. */
   resolved?: Resolved
 }
 
@@ -58,7 +61,7 @@ export class Reading {
     this.#peer = peer
   }
 
-  /** What DNS names stand for. */
+  /** The `dnslinks` setting, as a map from each DNS name to its target. */
   get dnslinks(): ReadonlyMap<string, string> {
     const { dnslinks } = this.#peer.settings
     if (this.#dnslinks.from !== dnslinks) this.#dnslinks = { from: dnslinks, links: dnslinksIn(dnslinks) ?? new Map() }
@@ -79,21 +82,23 @@ export class Reading {
       return root
     }
     const localPicture = async (name: string): Promise<CID | undefined> => {
-      const here = folders?.pictureHere(name)
+      const here = folders?.localUnixfsRoot(name)
       if (here) named = { ...here, path: [] }
       return here?.root
     }
     const namers =
       online &&
-      (offline ? localNamers(online.components, localPicture) : namersOf(online.components, folders && { picture }))
+      (offline
+        ? localResolvers(online.components, localPicture)
+        : resolversOf(online.components, folders && { picture }))
     const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
-    // Looking for it among the plain content would tell other machines its CID.
+    // Check private folders before the network: a search would reveal a private CID to other machines.
     const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
     return space ? { ...resolved, space } : resolved
   }
 
-  /** The links of a block that is to be pinned. Looking for a private folder's block would tell other machines its CID. */
+  /** The links of a block to be pinned. Throws if one is in a private folder, as fetching it would reveal its CID. */
   readonly plainLinks = (block: Block): CID[] => {
     const [links, folders] = [linksOf(block), this.#online()?.folders]
     const hidden = links.find((cid) => isPrivateBlock(cid) || (!this.#store.has(cid) && folders?.privateWith(cid)))
@@ -102,12 +107,12 @@ export class Reading {
     throw new NodeError('REQUEST_INVALID', why)
   }
 
-  /** Whether a block can be read without asking anybody. */
+  /** Whether a block can be read locally. */
   isHere(cid: CID): boolean {
     return this.#store.has(cid)
   }
 
-  /** Does some work with the content of a REF. `reason` is what the work is called. */
+  /** Runs `work` on the content of a REF. `reason` is the name of the operation, such as 'cat'. */
   run<T>(
     ref: string,
     reason: string,
@@ -120,7 +125,7 @@ export class Reading {
     })
   }
 
-  /** The same for work that gives its results one by one. */
+  /** Like `run`, for work that streams its results. */
   async *stream<T>(
     ref: string,
     reason: string,

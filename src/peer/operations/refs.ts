@@ -1,38 +1,40 @@
-// What a REF means: a CID with a path, a folder that members share, a name whose value is one, an IPNS name that leads to
-// one, or what a list of pins calls content. A name may have slashes, so of `team/list/intro` the longest part that is a name counts, and the rest is a path in its content.
+// Resolves a REF: a CID, a folder, a name, an IPNS name or a pin label, optionally followed by a path. A name may
+// contain slashes, so in `team/list/intro` the longest prefix that is a name wins, and the rest is a path below it.
 
 import type { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { isName, type Names } from '../../content/records/names.ts'
 import { CoreError } from '../../core/block.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { formatIpnsName, parseIpnsRef } from '../../core/ipns-name.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatRef, parseRef, type Ref } from '../../core/ref.ts'
+import type { Ipns } from '../../network/routing/ipns.ts'
 import { throughDnslink } from '../home/dnslinks.ts'
 import { NodeError } from '../home/errors.ts'
-import { isName, type Names } from '../../content/records/names.ts'
-import type { Ipns } from '../../network/routing/ipns.ts'
 
-/** Those who know what names mean. */
-export interface Namers {
+/** A resolver for each kind of name. */
+export interface NameResolvers {
   names: Pick<Names, 'get'>
   ipns: Pick<Ipns, 'resolve'>
-  /** The content of a folder that members share, as it is now. */
+  /** The root of a folder's current content. */
   folder?: (name: string, options: Abortable) => Promise<CID | undefined>
-  /** Pins that lists call like this. */
-  called?: (label: string, options: Abortable) => Promise<Pick<PinInfo, 'cid' | 'since'>[]>
+  /** The pins that have this label. */
+  pinsLabeled?: (label: string, options: Abortable) => Promise<Pick<PinInfo, 'cid' | 'since'>[]>
 }
 
-/** What no name looks like, but a CID that was mistyped or cut does. */
+/** Matches text that is more likely a mistyped or truncated CID than a name. */
 export const almostCid = /^(Qm|baf|\/ipfs\/|ipfs:)/
 
-/** Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `namers` is undefined while no peer runs. */
+/**
+ * Throws REF_INVALID, REF_NOT_FOUND, NO_PEER, and what reading a name throws. `namers` is undefined while no peer runs.
+ */
 export async function resolveRef(
   text: string,
-  namers: Namers | undefined,
+  namers: NameResolvers | undefined,
   options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
 ): Promise<Ref> {
   const plain = normalizeRef(text)
@@ -45,7 +47,7 @@ export async function resolveRef(
   for (let hops = 0; hops <= limits.ipnsDepthMax; hops++) {
     path = throughDnslink(path, options.dnslinks)
     const ipns = parseIpnsRef(path)
-    // What a stranger's record says is never a name of this cluster.
+    // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
     if (!ipns) return hops === 0 ? await refOrName(path, namers, options) : contentRef(path, text)
     if (!namers) throw new NodeError('NO_PEER', "an IPNS name needs a running peer: start one with 'potluck start'")
     const { value } = await namers.ipns.resolve(ipns.peer, options)
@@ -57,15 +59,20 @@ export async function resolveRef(
   )
 }
 
-/** A REF as the value of an IPNS record of `self`. An IPNS name stays one, so that it is followed; others stand for what they are now. */
-export async function publishable(ref: string, namers: Namers, self: PeerId, options: Abortable = {}): Promise<string> {
+/** Converts a REF to a value for `self`'s IPNS record. An IPNS name is kept, to track updates; others are resolved. */
+export async function publishable(
+  ref: string,
+  namers: NameResolvers,
+  self: PeerId,
+  options: Abortable = {},
+): Promise<string> {
   const ipns = parseIpnsRef(isName(ref) ? ref : normalizeRef(ref))
   if (!ipns) return `/ipfs/${formatRef(await resolveRef(ref, namers, options))}`
   if (ipns.peer === self) throw new NodeError('REQUEST_INVALID', 'a name cannot point at itself')
   return [`/ipns/${formatIpnsName(ipns.peer)}`, ...ipns.path].join('/')
 }
 
-async function refOrName(text: string, namers: Namers | undefined, options: Abortable): Promise<Ref> {
+async function refOrName(text: string, namers: NameResolvers | undefined, options: Abortable): Promise<Ref> {
   let notCid: unknown
   try {
     return parseRef(text)
@@ -79,13 +86,13 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
       'this URL has no /ipfs/CID, /ipns/NAME or /name/NAME in it; open it in a browser instead',
     )
   if (almostCid.test(bare)) {
-    // A folder may be called `baffin`.
+    // Still try it as a name: a folder called `baffin` also starts like a CID.
     const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(() => undefined))
     if (named) return named
     throw notCid
   }
   if (!isName(bare)) {
-    const pinned = await pinCalled(bare, namers, options)
+    const pinned = await resolvePinLabel(bare, namers, options)
     if (pinned) return pinned
     throw notCid
   }
@@ -102,7 +109,7 @@ async function refOrName(text: string, namers: Namers | undefined, options: Abor
 }
 
 /** The folder, name or pin that the text starts with, if there is one. */
-async function namedRef(bare: string, namers: Namers, options: Abortable): Promise<Ref | undefined> {
+async function namedRef(bare: string, namers: NameResolvers, options: Abortable): Promise<Ref | undefined> {
   const parts = bare.split('/')
   let unconfirmed: unknown
   for (let length = parts.length; length > 0; length--) {
@@ -111,7 +118,8 @@ async function namedRef(bare: string, namers: Namers, options: Abortable): Promi
     if (folder) return { root: folder, path: parts.slice(length) }
     const { value } = await namers.names.get(name, options).catch((error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
-      // Paths in folders stay available under a strict policy, unless a known name takes precedence.
+      // This name needs a quorum, which is missing. Ask one owner instead, so that a folder at a shorter prefix can
+      // still be found. In every other case the error is rethrown below.
       unconfirmed = error
       return namers.names.get(name, { ...options, r: 'one' })
     })
@@ -127,13 +135,17 @@ async function namedRef(bare: string, namers: Namers, options: Abortable): Promi
     }
   }
   if (unconfirmed) throw unconfirmed
-  return await pinCalled(bare, namers, options)
+  return await resolvePinLabel(bare, namers, options)
 }
 
-/** What a list of pins calls like this, or what is below it. Throws REQUEST_INVALID if that may be several things. */
-async function pinCalled(text: string, namers: Namers | undefined, options: Abortable): Promise<Ref | undefined> {
+/** Resolves a pin label, optionally followed by a path. Throws REQUEST_INVALID if several pins have the label. */
+async function resolvePinLabel(
+  text: string,
+  namers: NameResolvers | undefined,
+  options: Abortable,
+): Promise<Ref | undefined> {
   const [label = '', ...path] = text.split('/')
-  const pins = (await namers?.called?.(label, options)) ?? []
+  const pins = (await namers?.pinsLabeled?.(label, options)) ?? []
   const [pin] = pins
   if (!pin) return undefined
   if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }

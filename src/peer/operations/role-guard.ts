@@ -1,7 +1,6 @@
-// Which role may call which operation on its own machine, applied to every row of the operations table. The other machines
-// enforce the same rights themselves; this gives the user a clear error. An operation that is not listed here is refused on a
-// storage machine.
-import { type Gives, named } from '../../api/operation.ts'
+// Checks this machine's role before each API operation. The other machines enforce the same rights themselves; this
+// check gives the user a clear error. An operation that is not listed here is refused on a storage machine.
+import { type Gives, listOperations } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { CoreError } from '../../core/block.ts'
 import { actions, permissions, requireRight } from '../../core/rights.ts'
@@ -10,7 +9,7 @@ import { secretsIn } from '../node/join.ts'
 import type { Online } from '../node/online.ts'
 import type { Reading } from './reading.ts'
 
-/** They work on a storage machine. Those that take a REF, as `status` may, are refused when they resolve it. */
+/** Operations allowed on a storage machine. If one is given a REF, as `status` can be, resolving it is refused. */
 const storageOperations = new Set([
   ...['status', 'doctor', 'config', 'stop', 'ui', 'events', 'gc', 'verify', 'overview.space', 'overview.settings'],
   ...['overview.risk', 'overview.setup', 'alerts.test', 'service.status', 'service.install', 'service.remove'],
@@ -32,11 +31,11 @@ type Method = (...given: never[]) => unknown
 
 /** Replaces the methods of a peer with ones that check this machine's role first. */
 export function guardOperations(peer: { reading: Reading }, deps: GuardDeps): void {
-  for (const { name, operation } of named(operations)) {
+  for (const { name, operation } of listOperations(operations)) {
     const owner = name.slice(0, -1).reduce((object, key) => Reflect.get(object, key), peer as object)
     guard(owner, name, operation.gives, deps)
   }
-  // The gateway and links read content without an operation.
+  // Guard the resolving of REFs too, because the gateway and links read content without calling an API operation.
   guard(peer.reading, ['reading', 'resolve'], 'one', deps)
 }
 
@@ -70,7 +69,7 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
   Reflect.set(owner, key, guarded)
 }
 
-/** For operations on content that are not in the table. Throws ROLE_REFUSED. */
+/** Throws ROLE_REFUSED on a storage machine. For entry points that `guardOperations` does not cover. */
 export function refuseOnStorage(online: Online): void {
   if (isStorageMachine(online)) throw storageRefusal()
 }
@@ -86,7 +85,7 @@ async function* streamOf(answer: () => Promise<unknown>): AsyncGenerator<unknown
   yield* (await answer()) as AsyncIterable<unknown>
 }
 
-/** Also without a running peer. */
+/** Whether this is a storage machine. It also works without a running peer. */
 export async function isStorageHome({ home, online }: GuardDeps): Promise<boolean> {
   const running = online()
   return running ? isStorageMachine(running) : await hasStorageKey(home)
@@ -97,7 +96,7 @@ function isStorageMachine({ components: { ledger, members }, host }: Online): bo
   return (role ?? host.secrets()?.current.kind) === 'storage'
 }
 
-/** Without a running peer, content must stay readable whatever has happened to the key. */
+/** An unreadable key gives false, so that a damaged key does not block access to local content. */
 async function hasStorageKey(home: Home): Promise<boolean> {
   return (await secretsIn(home).catch(() => undefined))?.current.kind === 'storage'
 }

@@ -1,5 +1,5 @@
-// What this peer can tell others about who provides what, who is where, and what names of keys point at: the index behind
-// the Delegated Routing V1 HTTP API. Each question is an operation that ends with the peer, and in bounded time.
+// The index behind the Delegated Routing V1 HTTP API: it looks up providers, peer addresses and IPNS records. Each
+// query is an operation with a timeout, and is aborted when the peer stops.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
@@ -8,10 +8,10 @@ import { codeOf } from '../../base/errors.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import type { IpnsRecord } from '../../core/ipns-record.ts'
 import type { PeerId, PeerInfo, Provider } from '../../core/peer.ts'
-import { times } from '../../core/times.ts'
-import type { Online } from '../node/online.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
+import type { Online } from '../node/online.ts'
 import type { Operations } from './in-flight.ts'
+import { operationTimes } from './limits.ts'
 
 export interface RoutedPeer extends PeerInfo {
   /** libp2p protocols that it is known to speak. */
@@ -19,16 +19,16 @@ export interface RoutedPeer extends PeerInfo {
 }
 
 export interface RoutingIndex {
-  /** Ends by itself after `times.routingMs`. `hubs`: ask them too; never for somebody who asks us as a hub. */
+  /** Ends after `operationTimes.routingMs`. `hubs` also queries the hubs; never set it when answering as a hub. */
   providers(cid: CID, options?: Abortable & { hubs?: boolean }): AsyncIterable<Provider>
   peer(peer: PeerId, options?: Abortable): Promise<RoutedPeer | undefined>
-  /** The newest good record of a name; undefined if nobody has one. */
+  /** The newest valid record of a name; undefined if none is found. */
   ipns(name: PeerId, options?: Abortable): Promise<IpnsRecord | undefined>
   /** Publishes a record that another peer has signed. Throws IPNS_INVALID, IPNS_EXPIRED. */
   publishIpns(name: PeerId, record: Uint8Array, options?: Abortable): Promise<void>
-  /** Of a private network: any of these opens the index to others. Undefined: nothing is needed. */
+  /** The tokens that give access to the index in a private network. Undefined if no token is needed. */
   tokens(): readonly string[] | undefined
-  /** The index is served over HTTP there, which connected peers are told. */
+  /** Sets the HTTP port of the index, which is advertised to connected peers. */
   servedAt(port: number): void
 }
 
@@ -38,7 +38,7 @@ export function routingIndex(
   needOnline: () => Online,
 ): RoutingIndex {
   const bounded = <T>(options: Abortable, what: string, work: (signal: AbortSignal) => Promise<T>) =>
-    operations.run(options, (signal) => withDeadline(clock, times.routingMs, what, work, { signal }))
+    operations.run(options, (signal) => withDeadline(clock, operationTimes.routingMs, what, work, { signal }))
   return {
     providers: (cid, { hubs = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -67,14 +67,14 @@ export function routingIndex(
   }
 }
 
-/** What comes in time: an answer over HTTP is better short than late. */
+/** Ends the stream without an error at the timeout, because a partial HTTP response is better than a late one. */
 async function* inTime<T>(
   clock: Clock,
   signal: AbortSignal,
   source: (signal: AbortSignal) => AsyncIterable<T>,
 ): AsyncGenerator<T> {
   const { controller, detach } = linkedController(signal)
-  const cancel = clock.timer(times.routingMs, () => controller.abort(new Error('it took long enough')))
+  const cancel = clock.timer(operationTimes.routingMs, () => controller.abort(new Error('it took long enough')))
   try {
     yield* source(controller.signal)
   } catch (error) {
@@ -87,7 +87,7 @@ async function* inTime<T>(
   }
 }
 
-/** Members say themselves where they are; of others it counts where they were last reached. */
+/** Combines the addresses in a member's claim with those in libp2p's peer store or, failing that, in the DHT. */
 async function peerOf(
   { host, components }: Online,
   peer: PeerId,

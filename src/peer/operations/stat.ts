@@ -1,9 +1,9 @@
 // `stat`: the type and size of content, and whether this machine has all of it. It fetches only the blocks on the path.
 import type { CID } from 'multiformats/cid'
 import type { Stat, StatOptions } from '../../api/content.ts'
-import type { BlockStore } from '../../core/ports.ts'
 import { incompleteFiles } from '../../content/files/read/incomplete.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
+import type { BlockStore } from '../../core/ports.ts'
 import type { Reading } from './reading.ts'
 
 export function stat(reading: Reading, readable: BlockStore, ref: string, options: StatOptions): Promise<Stat> {

@@ -1,28 +1,28 @@
-// What `status` and `doctor` report: where a peer is reached, whom it knows, what it has moved, and what its
-// background work is doing.
+// Collects the reports of `status` and `doctor`: a peer's addresses, members, problems, transferred bytes and
+// background work.
 
 import type { PeerConnection } from '../../api/cluster.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
-import type { Config } from '../home/config.ts'
-import { version } from '../home/version.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
-import { missingAdmission } from '../node/access/give-role.ts'
-import type { Online, OnlineDeps } from '../node/online.ts'
 import { certificateCheck } from '../health/doctor/certificate-check.ts'
 import { diagnose, type OnlineFacts } from '../health/doctor/doctor.ts'
+import { type RendezvousFacts, rendezvousCheck } from '../health/doctor/rendezvous-check.ts'
 import { findingInfos, problemOfVerdict, safetyOf } from '../health/findings/verdict.ts'
-import { lockedHere } from './folders/locked.ts'
-import type { Mounts } from '../mounts/mounts.ts'
-import { mountLine } from '../mounts/text.ts'
-import type { PageLinks } from './page-links.ts'
 import { presenceCheck } from '../health/presence/advice.ts'
 import { presenceFacts } from '../health/presence/facts.ts'
 import { exclusionOf } from '../health/problems/evidence.ts'
 import type { Monitor } from '../health/problems/monitor.ts'
 import { infoOf } from '../health/problems/problem.ts'
-import { type RendezvousFacts, rendezvousCheck } from '../health/doctor/rendezvous-check.ts'
-import { well } from '../health/safety.ts'
+import { passedCheck } from '../health/safety.ts'
+import type { Config } from '../home/config.ts'
+import { version } from '../home/version.ts'
+import type { Mounts } from '../mounts/mounts.ts'
+import { mountLine } from '../mounts/text.ts'
+import { missingAdmission } from '../node/access/give-role.ts'
+import type { Online, OnlineDeps } from '../node/online.ts'
+import { lockedHere } from './folders/locked.ts'
+import type { PageLinks } from './page-links.ts'
 
 export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
   online: Online | undefined
@@ -112,7 +112,7 @@ async function statusOf(
   }
 }
 
-/** What `doctor` says. */
+/** Runs the checks of `doctor`. */
 export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerator<CheckResult> {
   const { home, store, clock, config, online, monitor } = own
   const facts = online && (await factsOf(online, monitor, options))
@@ -125,9 +125,9 @@ export async function* checkup(own: OwnFacts, options: Abortable): AsyncGenerato
     online: facts,
     problems: await monitor.list(options),
   })
-  // The others are in the list of problems.
+  // Report only healthy mounts here. The others are in the list of problems.
   for (const mount of await own.mounts.infos())
-    if (mount.state !== 'failed' && !mount.stagedWhy) yield well('mount', mountLine(mount))
+    if (mount.state !== 'failed' && !mount.stagedWhy) yield passedCheck('mount', mountLine(mount))
   if (!facts?.isOffline) yield* monitor.alerts.checks()
   const certificate = await certificateCheck(config, clock.nowMs())
   if (certificate?.ok) yield certificate
@@ -167,6 +167,7 @@ function rendezvousFacts({
 
 async function factsOf(online: Online, monitor: Monitor, options: Abortable): Promise<OnlineFacts> {
   const { host, components, loops, hubs } = online
+  if (online.knownHubs.unconnected().length > 0) await host.dht.joining?.(options)
   const { unreached, refusing, clocksAheadMs, connections } = host.status()
   const { members } = components
   const former = [
@@ -183,15 +184,20 @@ async function factsOf(online: Online, monitor: Monitor, options: Abortable): Pr
     membership: members.status(),
     isOpen: host.secrets() === undefined,
     connections,
-    unreached: unreached.filter(isExpected),
+    // Ignore unreachable addresses of connected peers: a machine behind a NAT answers only through its relay.
+    unreached: unreached.filter(
+      (one) => isExpected(one) && !host.network.connected().some(({ peer }) => one.endsWith(peer)),
+    ),
     refusing: refusing.filter(isExpected),
     workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
     announcedLateMs: host.dht.size() === 0 ? 0 : components.announcer.lateMs(),
+    findability: await components.announcer.probe(options),
+    absentHubs: online.knownHubs.unconnected(),
     hubs: await hubs.check(options),
   }
 }
 
-/** Who is connected, and how. */
+/** The connected peers, with the address and kind of each connection. */
 export async function* connectionsOf({ host }: Online): AsyncGenerator<PeerConnection> {
   for (const { peer, remote, direction, relayed, latencyMs } of host.network.connected())
     yield { peerId: peer, addresses: [remote], direction, relayed, latencyMs }

@@ -1,19 +1,19 @@
-// The trash as people see it: pins that were removed and folders that were ended, in one list, and brought back by one command. What
-// members keep for such a folder is a part of it, and is not listed by itself.
+// The trash: removed pins and removed folders, shown in one list and restored by one command. The pins that keep the
+// states of a removed folder belong to its entry, and are not listed separately.
 
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { timeOf } from '../../core/units.ts'
-import { restorableMs } from '../../folders/registry/trash.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { Ended } from '../../folders/registry/records.ts'
-import type { Online } from '../node/online.ts'
+import { restorableMs } from '../../folders/registry/trash.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
+import type { Online } from '../node/online.ts'
 import { rootOf } from './content.ts'
-import { requireUnnamed } from './names.ts'
 import type { Operations } from './in-flight.ts'
-import { keptByNobody, listPins, type PinningDeps, restorePin, unpinContent } from './pins.ts'
+import { requireUnnamed } from './names.ts'
+import { listPins, type PinningDeps, restorePin, unpinContent, unpinnedInfo } from './pins.ts'
 import type { Reading } from './reading.ts'
 
 export interface TrashDeps {
@@ -60,7 +60,7 @@ export function peerTrash({
   }
 }
 
-/** A name that was used again means the last folder, unless a plain and a private one have had it. Throws FOLDER_EXISTS. */
+/** Finds a removed folder; the latest if several had the name. Throws FOLDER_EXISTS if only some were private. */
 function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
   const named = all.filter(({ name }) => name === ref.normalize('NFC'))
   const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))
@@ -69,5 +69,5 @@ function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
 }
 
 function asPin({ name, states }: Ended): PinInfo {
-  return { ...keptByNobody(states[0]!), label: name }
+  return { ...unpinnedInfo(states[0]!), label: name }
 }

@@ -1,5 +1,5 @@
 // `potluck verify`: reads every block of the store, and has the damaged ones fetched again.
-// A run that finds nothing ends the report of rot.
+// A run that finds no damage clears the reported problem about corrupted blocks.
 import type { LongOptions } from '../../api/operation.ts'
 import type { Verified } from '../../api/pins.ts'
 import type { OwnFacts } from './status.ts'
@@ -7,6 +7,6 @@ import type { OwnFacts } from './status.ts'
 export async function verifyStore({ store, online, monitor }: OwnFacts, options: LongOptions): Promise<Verified> {
   const { blocks, bytes, problems } = await store.verify({ signal: options.signal, onProgress: options.onProgress })
   if (problems.length === 0) monitor.verified()
-  else await Promise.all([online?.components.pins.mend(), online?.components.vault()?.pins.mend()])
+  else await Promise.all([online?.components.pins.repair(), online?.components.vault()?.pins.repair()])
   return { blocks, bytes, problems: problems.map(({ cid, problem }) => ({ cid: cid.toString(), problem })) }
 }

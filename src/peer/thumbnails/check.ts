@@ -1,16 +1,19 @@
-// What `doctor` says about thumbnails. A machine without them is not ill, so the check always passes. Pure.
+// What `doctor` says about thumbnails. They are optional, so the check always passes. Pure.
 import type { CheckResult } from '../../api/peer.ts'
-import { well } from '../health/safety.ts'
+import { passedCheck } from '../health/safety.ts'
 import type { DecoderSupport } from './decoder.ts'
 import { pictureFormats } from './formats.ts'
 
 export function thumbnailCheck(support: DecoderSupport): CheckResult {
   if ('why' in support)
-    return well(
+    return passedCheck(
       'thumbnails',
       `pictures are shown as icons, because ${support.why}; install potluck with npm, including optional dependencies, to get thumbnails`,
     )
   const missing = pictureFormats.filter((format) => !support.formats.includes(format))
   const icons = `; ${missing.join(', ')} pictures are shown as icons, because this build of sharp has no decoder for them`
-  return well('thumbnails', `thumbnails are made of ${support.formats.join(', ')}${missing.length > 0 ? icons : ''}`)
+  return passedCheck(
+    'thumbnails',
+    `thumbnails are made of ${support.formats.join(', ')}${missing.length > 0 ? icons : ''}`,
+  )
 }

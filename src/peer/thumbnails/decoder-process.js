@@ -14,7 +14,7 @@ const memoryCheckMs = 25
 /** @param {Greeting | Outcome} message */
 const send = (message) => process.send?.(message)
 
-// `process.exit` would wait for a decoder that hangs.
+// Exit by SIGKILL, because `process.exit` would wait for a decoder that hangs.
 const die = () => process.kill(process.pid, 'SIGKILL')
 process.on('disconnect', die)
 
@@ -37,12 +37,12 @@ try {
  * @returns {Promise<Outcome>}
  */
 async function outcomeOf(sharp, { picture, shape, pixelsMax }) {
-  // The only memory limit on systems whose kernel enforces none.
+  // Poll the memory use. This is the only limit on systems where decoder.ts cannot set one with `ulimit`.
   const watch = setInterval(() => process.memoryUsage.rss() > memoryBytesMax && die(), memoryCheckMs)
   try {
     const { width, height } = await sharp(picture, { limitInputPixels: false }).metadata()
     if (width * height > pixelsMax) return { failure: 'pixels' }
-    // Raw pixels carry no metadata. Photos from many phones cause harmless warnings.
+    // Decode to raw pixels, which drops all metadata. Tolerate warnings, which photos from many phones cause.
     const { data, info } = await sharp(picture, { limitInputPixels: pixelsMax, autoOrient: true, failOn: 'error' })
       .resize(shape.pixels, shape.pixels, { fit: shape.fit, withoutEnlargement: true })
       .raw({ depth: 'uchar' })
@@ -55,7 +55,7 @@ async function outcomeOf(sharp, { picture, shape, pixelsMax }) {
     }
     return { thumbnail }
   } catch (error) {
-    // libvips reports no codes.
+    // Match the message, because libvips errors have no codes.
     return { failure: /memory|alloc/i.test(String(error)) ? 'memory' : 'damaged' }
   } finally {
     clearInterval(watch)

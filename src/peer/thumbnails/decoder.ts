@@ -1,5 +1,5 @@
-// Runs the decoder process: starts it on demand under a memory limit, gives it one picture at a time, replaces it after any
-// failure, and ends it when idle.
+// Runs the child process that decodes pictures: starts it on demand under a memory limit, gives it one picture at a
+// time, replaces it after any failure, and ends it when idle.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -21,7 +21,8 @@ export interface DecoderOptions {
   limits?: Pick<typeof thumbnailLimits, 'memoryBytesMax' | 'pixelsMax' | 'decodeMs' | 'idleMs' | 'retryMs'>
 }
 
-// Linux counts all private writable memory against RLIMIT_DATA. A core dump would contain the picture.
+// A shell wrapper for Linux. It disables core dumps, which would contain the picture, limits all private writable
+// memory (RLIMIT_DATA), and makes the decoder the first process to be killed when the system runs out of memory.
 const limited = 'ulimit -c 0; ulimit -d "$0"; echo 1000 >/proc/self/oom_score_adj; exec "$@"'
 
 export class Decoder implements AsyncDisposable {
@@ -39,18 +40,18 @@ export class Decoder implements AsyncDisposable {
     this.#limits = limits
   }
 
-  /** Of the process, while it runs. */
+  /** The ID of the decoder process, while it runs. */
   get pid(): number | undefined {
     return this.#child?.pid
   }
 
-  /** Starts the process unless the answer is known. */
+  /** Which formats can be decoded. Starts the process to find out, unless the answer is cached. */
   async support(options: Abortable = {}): Promise<DecoderSupport> {
     const find = async (): Promise<DecoderSupport> => this.#known() ?? (await this.#start())
     return this.#known() ?? (await abortable(this.#inTurn(options, find), options.signal))
   }
 
-  /** Returns WebP. Once begun it ignores the signal, so that its result or failure can be remembered. Throws NO_THUMBNAIL. */
+  /** Returns WebP. Once decoding begins it ignores the signal, so the outcome can be cached. Throws NO_THUMBNAIL. */
   decode(picture: Uint8Array, size: ThumbnailSize, options: Abortable = {}): Promise<Uint8Array> {
     return this.#inTurn(options, async () => {
       if (!this.#child && 'why' in (await this.#start())) throw new ThumbnailFailure('unavailable')
@@ -104,7 +105,7 @@ export class Decoder implements AsyncDisposable {
     const node = [process.execPath, this.#script, String(memoryBytesMax)]
     const hasLimit = platform.hasLinuxCalls && existsSync('/bin/sh')
     const [program, ...args] = hasLimit ? ['/bin/sh', '-c', limited, String(memoryBytesMax >> 10), ...node] : node
-    // With a compiler, V8 reserves 512 MB for code, which would count against the limit.
+    // Without `--jitless`, V8 reserves 512 MB for compiled code, which would count against the memory limit.
     const env = { ...process.env, NODE_OPTIONS: '--jitless --v8-pool-size=1', UV_THREADPOOL_SIZE: '1' }
     const stdio = ['ignore', 'ignore', 'ignore', 'ipc'] as const
     const child = spawn(program!, args, { env, stdio: [...stdio], serialization: 'advanced', windowsHide: true })

@@ -1,5 +1,5 @@
-// The thumbnails in the home: one file for each CID and size, least recently used first out. This is not a stored format. Any
-// file may be missing or damaged, and a failure to write costs only the work of making that thumbnail again.
+// An LRU cache of thumbnails in the home directory, with one file for each CID and size. Its layout may change freely:
+// any file may be missing or damaged, and a failed write only means that the thumbnail is made again.
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
@@ -14,7 +14,7 @@ export class DiskCache {
   readonly #directory: string
   readonly #limits: { diskBytesMax: number; diskFreeBytesMin: number }
   readonly #writes = new Turns()
-  /** File sizes by name. The directory is listed before the first write, so reading does not wait for it. */
+  /** File sizes by name, in LRU order. Loaded at the first write, so reads never wait for the directory listing. */
   #sizes: Lru<string, number> | undefined
 
   constructor(directory: string, limits: { diskBytesMax: number; diskFreeBytesMin: number }) {
@@ -25,7 +25,7 @@ export class DiskCache {
   async get(cid: CID, size: ThumbnailSize): Promise<Uint8Array | undefined> {
     const name = nameOf(cid, size)
     const bytes = await readFile(join(this.#directory, name)).catch(() => undefined)
-    // Files are not synced, so a power cut can leave them short or zeroed. WebP states its own length.
+    // Check the length in the WebP header. Files are not synced, so a power cut can leave them short or zeroed.
     if (!bytes || bytes.byteLength < 12 || bytes.readUInt32LE(4) !== bytes.byteLength - 8) return undefined
     this.#sizes?.get(name)
     return bytes
@@ -49,7 +49,7 @@ export class DiskCache {
     })
   }
 
-  /** Deletes the thumbnails of all other pictures. */
+  /** Deletes the thumbnails of all pictures for which `isKept` is false. */
   keepOnly(isKept: (cid: CID) => boolean): Promise<void> {
     return this.#writes.run(async () => {
       for (const name of await this.#names()) {
@@ -87,7 +87,7 @@ export class DiskCache {
   }
 }
 
-/** Version 1 is lowercase, as some disks need. */
+/** Uses CIDv1, which is lowercase and so is safe on case-insensitive file systems. */
 function nameOf(cid: CID, size: ThumbnailSize): string {
   return `${cid.toV1()}.${size}.webp`
 }

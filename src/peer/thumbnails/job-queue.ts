@@ -1,11 +1,11 @@
-// A bounded queue of jobs by key. Equal requests share one job, and a job is dropped or aborted once nobody waits for it.
+// A bounded queue of jobs. Requests with the same key share one job, which is canceled once no caller waits for it.
 import { type Abortable, abortable, SharedWork } from '../../base/abort.ts'
 import { NodeError } from '../home/errors.ts'
 
 export class JobQueue<T> {
   readonly #limits: { runningMax: number; waitingMax: number }
   readonly #jobs = new Map<string, SharedWork<T>>()
-  /** What starts each waiting job, oldest first. */
+  /** The function that starts each waiting job, oldest first. */
   readonly #waiting = new Set<() => void>()
   #running = 0
 

@@ -8,17 +8,17 @@ export const thumbnailLimits = {
   inputBytesMax: 64 * MiB,
   /** Phone cameras reach 200 megapixels. */
   pixelsMax: 210_000_000,
-  /** Of the decoder process. A progressive JPEG of 50 megapixels needs 300 MB. */
+  /** The memory limit of the decoder process. A progressive JPEG of 50 megapixels needs 300 MB. */
   memoryBytesMax: 512 * MiB,
-  /** For one picture, including the start of the process, on a slow and busy machine. */
+  /** The timeout for starting the decoder process, and for decoding one picture. Allows for a slow, busy machine. */
   decodeMs: 20_000,
-  /** For reading one picture, which may come from another machine. */
+  /** The timeout for reading one picture, which may come from another machine. */
   readMs: 60_000,
   /** The decoder process ends after this long without work. */
   idleMs: 30_000,
   /** Pictures that are read or decoded at a time. Only one is decoded, so the others hide the latency of the network. */
   runningMax: 3,
-  /** Pictures that wait. The gateway admits 128 requests. */
+  /** The most pictures in the queue: twice the 128 concurrent requests that the gateway accepts. */
   waitingMax: 256,
   /** Pictures whose failure is remembered. */
   failuresMax: 10_000,
@@ -29,7 +29,7 @@ export const thumbnailLimits = {
   diskFreeBytesMin: reserves.thumbnailBytes,
   /** Thumbnails of private folders, which are kept in memory only. */
   privateBytesMax: 32 * MiB,
-  /** How often those are checked for a revocation. A lookup checks at once. */
+  /** How often thumbnails of revoked private folders are dropped from memory. Lookups refuse them immediately. */
   privateSweepMs: 60_000,
   /** How often thumbnails whose original has left the store are deleted. */
   pruneEveryMs: 6 * 3_600_000,

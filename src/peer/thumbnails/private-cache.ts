@@ -1,4 +1,5 @@
-// The thumbnails of private folders. They stay in memory, separate for each folder, and only while this machine has access to it.
+// Caches the thumbnails of private folders, in memory only. Entries are not shared between folders, and are served only
+// while this machine has access to their folder.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Space } from '../../folders/private/private-folder.ts'

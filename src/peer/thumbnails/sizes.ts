@@ -1,7 +1,7 @@
 // The two sizes of thumbnails: small for grids and lists, and large for viewing on a screen.
 import { NodeError } from '../home/errors.ts'
 
-/** A picture is encoded at each quality in turn until it fits `bytes`. A screen shows about 40 small ones. */
+/** Each quality is tried in turn until the result fits `bytes`, if any does. A screen shows about 40 small ones. */
 export const thumbnailShapes = {
   small: { pixels: 320, fit: 'cover', bytes: 20_000, qualities: [72, 55, 40, 25, 10] },
   large: { pixels: 1920, fit: 'inside', bytes: 600_000, qualities: [78, 50] },

@@ -1,5 +1,5 @@
-// Thumbnails of pictures, from a cache or from the decoder. Callers decide about rights: they ask only for a file that they have
-// found by a path that the client may read.
+// Returns thumbnails of pictures, from a cache or from the decoder. It does no access control: callers must request
+// only files that they found under a path that the client may read.
 import type { CID } from 'multiformats/cid'
 import type { CheckResult } from '../../api/peer.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -103,7 +103,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
     this.#failures.set(key, { failure, untilMs })
   }
 
-  /** Reads no more than is needed to refuse it: the picture may be on another machine. */
+  /** Checks the format and size before reading the whole picture, which may have to be fetched from another machine. */
   async #read({ cid, space }: Picture, signal: AbortSignal): Promise<Uint8Array> {
     const { clock, reading } = this.#deps
     const support = await this.#decoder.support({ signal })

@@ -136,7 +136,7 @@ test('a full cluster refuses an object and stores nothing of it, and still delet
   assert.deepEqual(await bucket.keys(), [])
 })
 
-test('a private bucket counts storage machines, and shows nothing to those who stage it', async () => {
+test('a private bucket counts storage machines, and reveals nothing to the machines that stage its writes', async () => {
   await using machines = new Cluster()
   const anna = await machines.start('anna', { copies: 4 })
   const ben = await machines.invite(anna, 'ben', { role: 'member' }, { copies: 4 })

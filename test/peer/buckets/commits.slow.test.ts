@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { RecordsClient } from '../../../src/content/records/peers.ts'
+import { Catalog } from '../../../src/content/store/catalog.ts'
 import { commitLimits, commitTimes } from '../../../src/folders/commits/limits.ts'
 import { manifestsIn } from '../../../src/folders/commits/register.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
-import { assemble } from '../../../src/peer/node/assemble.ts'
-import { Peers } from '../../../src/content/records/peers.ts'
 import { Cluster } from '../../../src/lab/sim/cluster.ts'
 import { startLocalPeer } from '../../../src/lab/sim/peer/environment.ts'
-import { Catalog } from '../../../src/content/store/catalog.ts'
+import { assemble } from '../../../src/peer/node/assemble.ts'
 import { client } from './buckets.ts'
 
 async function open() {
@@ -34,7 +34,7 @@ async function open() {
 
 test('a write that follows another takes one round for the register, and its changes share transactions', async (t) => {
   using world = await open()
-  const asked = t.mock.method(Peers.prototype, 'ask')
+  const asked = t.mock.method(RecordsClient.prototype, 'ask')
   /** By catalog, the moments at which it was given blocks or roots. */
   const moments = new Map()
   const { change } = Catalog.prototype
@@ -57,7 +57,7 @@ test('a write that follows another takes one round for the register, and its cha
   assert.ok(costs.includes('get,propose,propose,put,put; 1,1'), costs.join('\n'))
 })
 
-test('a staged manifest waits for its commit although the clock jumps ahead, and goes when the time has passed', async (t) => {
+test('a staged manifest survives a clock jump, and is released once its time has really passed', async (t) => {
   using world = await open()
   const { cluster, machines, buckets, call } = world
   const kept = t.mock.method(Staging.prototype, 'keep')

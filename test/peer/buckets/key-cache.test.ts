@@ -1,9 +1,9 @@
 // What a member that is cut off from the records still knows of access keys.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { emptyState } from '../../../src/network/rights/state.ts'
 import { AccessKeys } from '../../../src/peer/access-keys/access-keys.ts'
 import { idOf, keyPrefix, storedKeys } from '../../../src/peer/access-keys/record.ts'
-import { emptyState } from '../../../src/network/rights/state.ts'
 
 const secret = 'a secret'
 const key = keyPrefix + idOf(secret)
@@ -23,13 +23,13 @@ async function cutOff() {
   return { keys, tell: listeners[0] }
 }
 
-test('a key works offline although the news of its creation came after its first use', async () => {
+test('a key works offline even if its creation was announced after its first use', async () => {
   const { keys, tell } = await cutOff()
   tell(created)
   assert.equal((await keys.bySecret(secret)).name, 'phone')
 })
 
-test('a removed key stays refused offline, in whatever order the news came', async () => {
+test('a removed key stays refused offline, whatever the order of notifications', async () => {
   for (const news of [[removed], [created, removed], [removed, created]]) {
     const { keys, tell } = await cutOff()
     for (const found of news) tell(found)

@@ -114,7 +114,7 @@ test('a listener beyond loopback needs TLS, and says what is wrong with a certif
   assert.equal(String(Buffer.concat(await Array.fromAsync(response))), 'served')
 })
 
-test('failed logins slow down their client, and no key that it has used before', () => {
+test('failed logins throttle their client, except for keys that it has used before', () => {
   let nowMs = 0
   const logins = new FailedLogins({ monotonicMs: () => nowMs })
   const [proxy, other] = ['192.0.2.1', '192.0.2.2'].map((remoteAddress) => ({ socket: { remoteAddress } }))

@@ -15,7 +15,7 @@ async function bucketWithDisks(context) {
   return { bucket, keys, call: home.call, files: home[1].disks[0].files, folders: home[1].peer.folders }
 }
 
-test('a marker is only its directory on disks and in listings, and goes with it', async (context) => {
+test('a marker appears only as its directory on disks and in listings, and is deleted with it', async (context) => {
   const { bucket, keys, call, files, folders } = await bucketWithDisks(context)
   await call(bucket.put('d/', ''))
   assert.deepEqual([await keys(), files.namesIn('/f0/d')], [['d/'], []])
@@ -33,10 +33,10 @@ test('a marker is only its directory on disks and in listings, and goes with it'
   await call(bucket.put('d/e/', ''))
   await keys()
   files.rename('/f0/d', '/f0/d2')
-  assert.deepEqual([await keys(), files.seenAt('/f0/d')], [['d2/', 'd2/e/'], undefined])
+  assert.deepEqual([await keys(), files.statAt('/f0/d')], [['d2/', 'd2/e/'], undefined])
   assert.deepEqual([...(await call(bucket.head('d2/'))).extension], [1])
   for (const path of ['d2/e', 'd2']) await call(files.process().removeFolder(`/f0/${path}`))
-  assert.deepEqual([await keys(), files.seenAt('/f0/d2')], [[], undefined])
+  assert.deepEqual([await keys(), files.statAt('/f0/d2')], [[], undefined])
   await call(bucket.put('d2/', 'content'))
   assert.deepEqual([await keys(), files.namesIn('/f0/d2')], [['d2/'], ['=s3=']])
 })
@@ -53,7 +53,7 @@ for (const versioning of [undefined, 'Enabled'])
     for (const key of objects) await call(bucket.put(key, key))
     await call(bucket.delete('d/a/'))
     await call(bucket.delete('d/b/'))
-    assert.deepEqual([await keys(), files.namesIn('/f0/d'), files.seenAt('/f0/d').mode], [objects, ['a'], 0o700])
+    assert.deepEqual([await keys(), files.namesIn('/f0/d'), files.statAt('/f0/d').mode], [objects, ['a'], 0o700])
     await call(Promise.all(objects.map(bucket.delete)))
-    assert.deepEqual([await keys(), files.seenAt('/f0/d')], [[], undefined])
+    assert.deepEqual([await keys(), files.statAt('/f0/d')], [[], undefined])
   })

@@ -1,10 +1,10 @@
 // Buckets on real peers while machines sleep or are lost: what the one that stays on does alone, and reads without a majority.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
 import { commitTimes } from '../../../src/folders/commits/limits.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
-import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
 import { Client, completion, servedCluster } from '../../interfaces/s3/harness.ts'
 import { bytesOf, eventually, MiB, memberAt, settle } from '../../twins/cluster.ts'
 

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Staging } from '../../../src/folders/commits/staging.ts'
-import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
 import { Grouping } from '../../../src/content/pins/groups/grouping.ts'
-import { Coordinator } from '../../../src/content/records/coordinator.ts'
-import { Peers } from '../../../src/content/records/peers.ts'
+import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
+import { RecordsClient } from '../../../src/content/records/peers.ts'
 import { withVote } from '../../../src/content/records/strict/salvage.ts'
 import { emptySet, issue, merge, versionOf } from '../../../src/content/records/version.ts'
+import { Staging } from '../../../src/folders/commits/staging.ts'
+import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
 import { worldOf } from '../../content/pool/world.ts'
 import { client, grant } from './buckets.ts'
@@ -44,7 +44,7 @@ for (const isPrivate of [false, true])
     using world = await started({ isPrivate })
     world[1].cutOff()
     await world.cluster.time.run(60_000)
-    const publishing = t.mock.method(Coordinator.prototype, 'replicate', () => new Promise(() => {}))
+    const publishing = t.mock.method(QuorumCoordinator.prototype, 'replicate', () => new Promise(() => {}))
     await world.call(bucketAt(world[0]).put('voted', '2'))
     publishing.mock.restore()
     assert.deepEqual(await recoverAlone(world, world[2]), ['first', 'later', 'voted'])
@@ -83,11 +83,11 @@ for (const answers of [true, false])
   test(`a condition fails only once no voter has the write (the voter ${answers ? 'answers' : 'is silent'})`, async (t) => {
     using world = await started()
     const [loser, winner, voter] = world
-    const { ask } = Peers.prototype
+    const { ask } = RecordsClient.prototype
     const [hasVoted, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
     let [first, isSilent] = [undefined, false]
     // The first proposal reaches one voter, and the other two only after they have chosen another value.
-    t.mock.method(Peers.prototype, 'ask', async function (peer, request, options) {
+    t.mock.method(RecordsClient.prototype, 'ask', async function (peer, request, options) {
       if (request.type === 'propose') first ??= request
       const isVoter = peer === voter.peer.peer
       if (isVoter && isSilent) throw new Error('no answer')
@@ -116,10 +116,10 @@ test('a race has a definite loser while a voter is off', async (t) => {
   using world = await started()
   world[2].cutOff()
   await world.cluster.time.run(60_000)
-  const { ask } = Peers.prototype
+  const { ask } = RecordsClient.prototype
   const [hasProposed, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
   let first = null
-  t.mock.method(Peers.prototype, 'ask', async function (peer, request, options) {
+  t.mock.method(RecordsClient.prototype, 'ask', async function (peer, request, options) {
     if (request.type === 'propose') first ??= request
     if (request === first) await Promise.all([hasProposed.resolve(), hasWon.promise])
     return await ask.call(this, peer, request, options)
@@ -136,11 +136,11 @@ test('a condition does not fail while a voter that counts as dead may have been 
   using world = await started()
   world[2].cutOff()
   await world.cluster.time.run(60_000)
-  const { ask } = Peers.prototype
+  const { ask } = RecordsClient.prototype
   const [hasProposed, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
   let first = null
   // To the writer, its own voter has accepted the write. The other two could then have read that vote, and chosen another.
-  t.mock.method(Peers.prototype, 'ask', async function (peer, request, options) {
+  t.mock.method(RecordsClient.prototype, 'ask', async function (peer, request, options) {
     if (request.type === 'propose') first ??= request
     if (request === first && peer === world[0].peer.peer) return { type: 'done', isDone: true }
     if (request === first) await Promise.all([hasProposed.resolve(), hasWon.promise])

@@ -1,8 +1,8 @@
 // A full bucket in virtual time: what it still takes, and how its space comes back.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { householdOf, minuteMs, secondMs } from '../idle/household.ts'
 import { bytesOf, MiB } from '../../twins/cluster.ts'
+import { householdOf, minuteMs, secondMs } from '../idle/household.ts'
 import { client } from './buckets.ts'
 
 test('a full bucket takes locks and an index, and has room again after the advised purge', async () => {

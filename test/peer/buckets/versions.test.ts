@@ -11,12 +11,12 @@ import { historyWithBucket } from '../../../src/folders/bucket/past.ts'
 import { idFor, pathOfId } from '../../../src/folders/bucket/sequence.ts'
 import { documentOf, documentPuts, settingsPuts } from '../../../src/folders/bucket/tree.ts'
 import { emptyRegister, mayFollow, settingsKey, withCommit } from '../../../src/folders/commits/register.ts'
-import { makeDraft } from '../../../src/folders/state/draft.ts'
 import { contentsSince } from '../../../src/folders/map/contents.ts'
 import { decodeState, encodeState } from '../../../src/folders/map/encoding.ts'
 import { emptyState, forgetVersions, joinStates } from '../../../src/folders/map/join.ts'
 import { Nodes } from '../../../src/folders/map/nodes.ts'
 import { purgeState, restoreState } from '../../../src/folders/map/restore.ts'
+import { makeDraft } from '../../../src/folders/state/draft.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 
 const key = 'dir/key'
@@ -60,7 +60,7 @@ class Folder {
   }
 }
 
-test('versions follow the specification through edits on disks, purges and expiry, and another machine comes to the same', () => {
+test('versions follow the specification through edits on disks, purges and expiry, and another machine agrees', () => {
   const kinds = [
     'put',
     'put',

@@ -45,7 +45,7 @@ test('openssl accepts it for a TLS server', { skip: spawnSync('openssl', ['versi
   assert.notEqual(verify('192.168.1.8').status, 0)
 })
 
-test('it is kept until it is damaged or about to expire, or lacks the address while no device knows it', async () => {
+test('the certificate is replaced only if damaged, about to expire, or lacking the address before any pairing', async () => {
   let kept: string | undefined
   const home = {
     readDeviceCertificate: async () => kept,

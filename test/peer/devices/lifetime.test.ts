@@ -65,7 +65,7 @@ test('a code stays valid if its key cannot be stored', async () => {
   assert.equal((await devices.redeem(first)).id, 'phone')
 })
 
-test('a removal whose news was lost still ends requests, and the listener closes after the last device', async () => {
+test('a removal ends requests even if its notification is lost, and the listener closes after the last device', async () => {
   const { clock, state, devices, code } = await world()
   for (const name of ['one', 'two']) await devices.redeem(await code({ name }))
   const request = new AbortController()

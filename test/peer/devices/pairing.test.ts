@@ -8,9 +8,9 @@ import { createServer } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { selfSigned } from '../../../src/interfaces/http/devices/self-signed.ts'
-import { cidOf } from '../operations/files/content.ts'
 import { Cluster } from '../../twins/cluster.ts'
 import { until } from '../../twins/until.ts'
+import { cidOf } from '../operations/files/content.ts'
 import { answerTo, content, onLoopback, Phone } from './phone.ts'
 
 const keysOf = ({ peer }) => Array.fromAsync(peer.keys.list())

@@ -9,8 +9,8 @@ import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
-import { Lab, labMissing } from '../../network/p2p/lab/lab.ts'
 import { browserPath, findingsOf, noChromium, phone } from '../../interfaces/page/browser.ts'
+import { Lab, labMissing } from '../../network/p2p/lab/lab.ts'
 import { until } from '../../twins/until.ts'
 
 const launch = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta.url))

@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { existsSync, rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
-import { named } from '../../../src/api/operation.ts'
+import { listOperations } from '../../../src/api/operation.ts'
 import { operations } from '../../../src/api/operations.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { FilesError } from '../../../src/content/files/errors.ts'
-import { describeError } from '../../../src/peer/home/errors.ts'
 import { legacyRoutes } from '../../../src/interfaces/http/legacy.ts'
 import { folderRules } from '../../../src/peer/devices/allowlist.ts'
 import { deviceError } from '../../../src/peer/devices/errors.ts'
+import { describeError } from '../../../src/peer/home/errors.ts'
 import { Cluster } from '../../twins/cluster.ts'
 import { content, onLoopback, Phone } from './phone.ts'
 
@@ -80,10 +80,12 @@ const secrets = [nas.directory, 'taxes', 'diary', 'beach name', '127.0.0.1', nas
 const leaksIn = (text: string) => secrets.filter((secret) => text.includes(secret))
 
 test('every operation has a decision, and every rule an operation', () => {
-  const declared = named(operations).map(({ operation }) => operation.path)
+  const declared = listOperations(operations).map(({ operation }) => operation.path)
   assert.deepEqual([...Object.keys(allowed), 'events', ...denied].sort(), declared.sort())
   for (const [path, { use, args }] of Object.entries(folderRules)) {
-    const { allows, positional, options } = named(operations).find((one) => one.operation.path === path)!.operation
+    const { allows, positional, options } = listOperations(operations).find(
+      (one) => one.operation.path === path,
+    )!.operation
     const fields = { ...positional.fields, ...(options as object) }
     assert.deepEqual([use, Object.keys(fields)[0]], [allows, 'name'], path)
     for (const name of args) assert.ok(fields[name] && fields[name].format !== 'absolute-path', `${path} ${name}`)

@@ -1,14 +1,14 @@
-// What doctor says: each check on facts that are well and on facts that are not, with what to do about it; and the whole
-// list, with and without a running peer.
+// The output of doctor: each check with healthy and unhealthy facts, including its advice, and the whole list with and
+// without a running peer.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { publicBootstrapAddresses } from '../../../src/peer/home/bootstrap.ts'
 import { forgotten } from '../../../src/network/members/problems.ts'
 import { diagnose, type Facts, type OnlineFacts } from '../../../src/peer/health/doctor/doctor.ts'
 import { exclusionOf } from '../../../src/peer/health/problems/evidence.ts'
 import { problemsOf } from '../../../src/peer/health/problems/list.ts'
+import { publicBootstrapAddresses } from '../../../src/peer/home/bootstrap.ts'
 import { evidenceOf } from './alerts/evidence.ts'
 
 const member = (name: string, liveness: 'alive' | 'dead') => ({
@@ -53,7 +53,7 @@ function ills(changed: Partial<Facts>): string[] {
 const troubled = (changed) => ills({ problems: problemsOf(evidenceOf(changed)) })
 const sick = (changed: Partial<OnlineFacts>) => ills({ online: { ...online, ...changed } })
 
-test('a peer that is well has nothing to mend, and every check says something', () => {
+test('a healthy peer passes every check, and each has a message', () => {
   const results = diagnose(facts)
   assert.deepEqual(
     results.filter(({ ok }) => !ok),
@@ -131,7 +131,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
 ]
 
 for (const [what, found, expected] of cases)
-  test(`${what}: it says so, alone, and how to mend it`, () => {
+  test(`${what}: only that check fails, and it gives advice`, () => {
     const [first, ...more] = found()
     assert.match(first ?? '', expected)
     assert.deepEqual(more, [])
@@ -139,7 +139,7 @@ for (const [what, found, expected] of cases)
 
 const more = (copies: number, pins: number) => ({ why: 'others follow when more join', cause: 'members', copies, pins })
 
-test('two machines that both hold everything are well, and one alone is told what it risks', () => {
+test('two machines that both hold everything pass, and a single machine gets a warning', () => {
   assert.deepEqual(sick({ waiting: { pins: 3, reasons: [more(2, 3)], unreached: [] } }), [])
   const [alone] = sick({ waiting: { pins: 3, reasons: [more(1, 3)], unreached: [] } })
   assert.match(alone!, /^copies: 3 pins are on one machine alone, .* invite/)
@@ -147,7 +147,7 @@ test('two machines that both hold everything are well, and one alone is told wha
   assert.match(sick({ waiting: { pins: 3, reasons, unreached: [] } })[0]!, /^copies: 3 pins have fewer .*no room/)
 })
 
-test('a laptop that is closed for a night is no trouble while another machine has what it has', () => {
+test('a laptop that is off for a night passes while another machine has its content', () => {
   const members = [...online.members, member('cleo', 'dead')]
   const said = diagnose({ ...facts, online: { ...online, members } }).find(({ check }) => check === 'members')
   assert.match(
@@ -163,12 +163,12 @@ test('a laptop that is closed for a night is no trouble while another machine ha
   assert.match(sick({ waiting: waiting(2, 1) })[0]!, /^copies: 4 pins have fewer copies.*away/)
 })
 
-test('a disk that is smaller than what the machine would give is no fault, and neither is a hub that gives nothing', () => {
+test('a disk smaller than the capacity passes, and so does a hub that offers no space', () => {
   assert.deepEqual(ills({ capacity: 500e9 }), [])
   assert.deepEqual(sick({ replicas: undefined, waiting: undefined }), [])
 })
 
-test('background work that fails now and then is no trouble', () => {
+test('occasional failures of background work pass', () => {
   const worker = { name: 'scrub', status: '', errors: 9, failuresInARow: 1, lastError: 'a peer hung up' }
   assert.deepEqual(sick({ workers: [worker] }), [])
 })
@@ -182,6 +182,6 @@ test('an open peer without connections is told how to join, or why the public pe
   assert.deepEqual(sick({ connections: 0 }), [])
 })
 
-test('one bootstrap peer that is gone is no trouble while others are connected', () => {
+test('one unreachable bootstrap peer passes while others are connected', () => {
   assert.deepEqual(sick({ unreached: ['/ip4/10.0.0.1/tcp/4101'] }), [])
 })

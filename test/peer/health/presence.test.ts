@@ -4,9 +4,9 @@ import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { afterTick } from '../../../src/peer/node/uptime.ts'
 import { adviceOn, presenceCheck, suggestPresence } from '../../../src/peer/health/presence/advice.ts'
 import { hasBattery } from '../../../src/peer/health/presence/battery.ts'
+import { afterTick } from '../../../src/peer/node/uptime.ts'
 
 const hourMs = 3_600_000
 
@@ -32,7 +32,7 @@ test('three days of uptime decide, and until then a battery does', () => {
   )
 })
 
-test('old habits fade, and a jump of the clock is no time', () => {
+test('old uptime loses weight, and a clock jump does not count as elapsed time', () => {
   assert.equal(suggested(watched(60, 24, watched(60, 5))), 'always')
   const steady = watched(5, 24)
   for (const years of [-1, 1])

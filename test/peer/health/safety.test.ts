@@ -1,4 +1,4 @@
-// The one sentence that people read before all others.
+// The one-sentence safety verdict that `status` shows first.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Block, codecs } from '../../../src/core/block.ts'
@@ -23,7 +23,7 @@ const said = (facts: Partial<SafetyFacts>) => {
   return `${ok ? (copying ? 'soon' : 'safe') : 'ILL'} ${message}`
 }
 
-test('it speaks of folders, and never calls safe what is on one machine', () => {
+test('the verdict names folders, and never calls content on one machine safe', () => {
   assert.equal(said({}), 'safe both folders are safe on 3 machines')
   const [photos, notes] = [foldersOf('safe', 2, 'photos'), foldersOf('copying', 1, 'notes')]
   assert.equal(said({ folders: photos, machines: 2 }), 'safe the folder photos is safe on 2 machines')
@@ -126,7 +126,7 @@ async function copiesWith(others: Other[], kept?: Kept, keepers: string[] = [], 
   return `${copies} ${is}`
 }
 
-test('a laptop that sleeps has what it had, until it may be lost', async () => {
+test('the copy on a sleeping laptop counts until the laptop may be lost', async () => {
   assert.equal(await copiesWith([{}, {}]), '3 safe')
   assert.equal(await copiesWith([{ awayMs: nightMs }]), '2 safe')
   assert.equal(await copiesWith([{ awayMs: nightMs, root: before }]), '1 awaited')
@@ -137,11 +137,11 @@ test('a laptop that sleeps has what it had, until it may be lost', async () => {
   assert.equal(await copiesWith([{ awayMs: times.folderAwayMs }], { holders: [], state: 'waiting' }), '1 alone')
 })
 
-test('members that keep a folder and sleep have what they had', async () => {
+test('the copies on sleeping holders of a folder still count', async () => {
   assert.equal(await copiesWith([], { holders: [], state: 'waiting', away: ['1', '2'] }), '3 safe')
 })
 
-test('what is new is being copied while somebody is here to keep it', async () => {
+test('new content is reported as copying while a member that can keep it is online', async () => {
   const ben = { awayMs: nightMs, root: before }
   assert.equal(await copiesWith([ben], undefined, ['cleo']), '1 copying')
   assert.equal(await copiesWith([ben], undefined, ['0']), '1 awaited')
@@ -152,19 +152,19 @@ test('a machine that kept a copy before it opened the folder counts once', async
   assert.equal(await copiesWith([{ awayMs: times.folderAwayMs }], { holders: ['self'], state: 'waiting' }), '1 alone')
 })
 
-test('what another machine is fetching is being copied', async () => {
+test('content that another machine is fetching is reported as copying', async () => {
   assert.equal(await copiesWith([{ root: before }]), '1 copying')
   assert.equal(await copiesWith([{ isWhole: false }]), '1 copying')
   assert.equal(await copiesWith([{}], { holders: [], state: 'copying' }), '2 copying')
   assert.equal(await copiesWith([]), '1 copying', 'it was shared a moment ago')
 })
 
-test('this machine is no copy while it lacks something', async () => {
+test('this machine does not count as a copy while it lacks blocks', async () => {
   assert.equal(await copiesWith([{}, {}]), '3 safe')
   assert.equal(await copiesWith([{}, {}], undefined, [], false), '2 copying')
 })
 
-test('what does not get into a folder is said, however many copies the rest has', () => {
+test('unshared files are reported, however many copies the rest of the folder has', () => {
   const withDisk = (disk: Partial<FolderCopies['disk']>) =>
     said({ folders: [{ name: 'photos', copies: 3, is: 'safe', disk: { state: 'watching', problems: [], ...disk } }] })
   assert.match(withDisk({ failure: 'the disk is full' }), /^ILL in the folder photos the disk is full/)
@@ -181,7 +181,7 @@ test('what does not get into a folder is said, however many copies the rest has'
   assert.match(withDisk({ localChanges: [{ path: 'a', change: 'deleted' }] }), /^safe .*, but local changes/)
 })
 
-test('it counts what has one copy and is not open here', () => {
+test('the verdict counts content that has one copy and is not open here', () => {
   const reasons = [1, 2].map((copies) => ({ why: `${copies} copies`, cause: 'members', copies, pins: 3 }))
   for (const machines of [1, 2]) {
     const facts = { machines, folders: foldersOf('alone', 1, 'a', 'b') }

@@ -1,4 +1,4 @@
-// Settings: what the file may hold, what it says when it may not, and which source goes first.
+// Settings: the valid contents of config.json, the errors for invalid ones, and the precedence of sources.
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -21,7 +21,7 @@ const directory = await mkdtemp(join(tmpdir(), 'potluck-config-'))
 after(() => rm(directory, { recursive: true, force: true }))
 const home = new Home(directory)
 
-test('flags go before the file, the file before the defaults', () => {
+test('flags override the file, and the file overrides the defaults', () => {
   const config = mergeConfig({ mdns: false }, { mdns: true, network: 'open' })
   assert.equal(config.mdns, false)
   assert.equal(config.network, 'open')
@@ -29,7 +29,7 @@ test('flags go before the file, the file before the defaults', () => {
   assert.ok(Object.isFrozen(config))
 })
 
-test('settings survive a round trip, for the owner alone', async () => {
+test('settings survive a round trip, and only the owner can read them', async () => {
   await writeSettings(home, { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false })
   assert.deepEqual(await readSettings(home), { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false })
   assert.equal((await stat(home.at('config.json'))).mode & 0o777, 0o600)
@@ -45,7 +45,7 @@ const bad: [what: string, text: string, sentence: RegExp][] = [
   ['a prototype key', '{"toString":1}', /no key 'toString'/],
 ]
 for (const [what, text, sentence] of bad)
-  test(`config.json with ${what} is refused with a sentence`, async () => {
+  test(`config.json with ${what} is refused with an explanation`, async () => {
     await writeFile(home.at('config.json'), text)
     await assert.rejects(readSettings(home), sentence)
   })
@@ -82,7 +82,7 @@ test('the home is the flag, else the environment, else ~/.potluck', () => {
   assert.match(homePath(undefined, {}), /\.potluck$/)
 })
 
-test('secrets are kept for the owner alone, and a damaged one is not replaced in silence', async () => {
+test('only the owner can read secrets, and a damaged one is not silently replaced', async () => {
   const secret = Uint8Array.from({ length: 32 }, (_, index) => index)
   await home.writeSecret('cluster.key', secret)
   assert.deepEqual(await home.readSecret('cluster.key'), secret)
@@ -92,7 +92,7 @@ test('secrets are kept for the owner alone, and a damaged one is not replaced in
   assert.equal(await home.readSecret('identity.key'), undefined)
 })
 
-test('hubs are base URLs, with or without what the specification adds to them', () => {
+test('hubs are base URLs, with or without /routing/v1', () => {
   const hubs = 'https://hub.example/ http://192.168.1.20:8102/routing/v1, https://hub.example/behind/routing/v1/'
   assert.deepEqual(parseSetting('hubs', hubs), [
     'https://hub.example',
@@ -106,7 +106,7 @@ test('hubs are base URLs, with or without what the specification adds to them', 
     assert.throws(() => parseSetting('routing', text), /must be HOST:PORT, such as 0\.0\.0\.0:8102/)
 })
 
-test('what a machine is told at its first start stays, and later starts say where they differ', async () => {
+test('the flags of the first start are saved, and later starts report flags that differ', async () => {
   const told = new Home(join(directory, 'told'))
   assert.deepEqual(await keepFlags(told, { zone: 'attic', listen: ['/ip4/0.0.0.0/tcp/1'] }), [])
   const differing = await keepFlags(told, { zone: 'cellar', listen: ['/ip4/0.0.0.0/tcp/1'], copies: 2 })

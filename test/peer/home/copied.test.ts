@@ -1,5 +1,5 @@
-// A home that notices that it is a copy: that of a backup in another place, and one that was written over the files that were
-// there. One that only opens again, whatever its catalog has written, is none.
+// A home directory is detected as a copy if a backup was restored to another path or over its own files. Reopening it
+// is not mistaken for that, whatever was written to its catalog.
 import assert from 'node:assert/strict'
 import { appendFile, copyFile, cp, mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,13 +7,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
+import { storeRow } from '../../../src/content/records/rows.ts'
 import { noticeCopy } from '../../../src/peer/home/copied.ts'
 import { Home } from '../../../src/peer/home/home.ts'
-import { storeRow } from '../../../src/content/records/rows.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { until } from '../../twins/until.ts'
 
-test('a home that was copied, or restored over its own files, counts its records anew', async () => {
+test('a home directory that was copied or restored over its own files gets a new writer ID', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'potluck-test-'))
   try {
     const [path, copy] = [join(folder, 'home'), join(folder, 'copy')]

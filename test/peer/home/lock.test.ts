@@ -24,7 +24,7 @@ async function withHome(work: (home: Home) => Promise<void>): Promise<void> {
 const take = (home: Home, doing: string, waitMs = 0) =>
   lockHome({ home, clock: systemClock, random: systemRandom }, { doing, waitMs })
 
-test('a second peer in the same home is told who runs there', () =>
+test('a second peer in the same home directory is told which process holds it', () =>
   withHome(async (home) => {
     const release = await take(home, 'start')
     await assert.rejects(take(home, 'start', 60_000), {
@@ -60,7 +60,7 @@ test('the lock of a process that is gone is recovered, by exactly one of many', 
   }))
 
 test(
-  'a process id that was given to another process does not keep the lock',
+  'a reused process ID does not keep the lock',
   { skip: process.platform !== 'linux' && 'only Linux tells when a process started' },
   () =>
     withHome(async (home) => {
@@ -70,31 +70,28 @@ test(
     }),
 )
 
-test(
-  'a process that has ended, and whose parent does not care, does not keep the lock',
-  { skip: process.platform !== 'linux' && 'only Linux tells' },
-  () =>
-    withHome(async (home) => {
-      const parent = spawn('sh', ['-c', 'sleep 1000 & echo $!; exec sleep 1000'], {
-        stdio: ['ignore', 'pipe', 'inherit'],
-      })
-      try {
-        const [text] = await once(parent.stdout, 'data')
-        const pid = Number(text)
-        // The shell would reap a child that ends before the `exec`.
-        const parentName = () => readFile(`/proc/${parent.pid}/comm`, 'utf8')
-        await until('the shell is replaced', async () => (await parentName()) === 'sleep\n')
-        process.kill(pid)
-        const fields = async () => (await readFile(`/proc/${pid}/stat`, 'utf8')).split(' ')
-        await until('it has ended', async () => (await fields())[2] === 'Z')
-        const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
-        const started = `${(await fields())[21]}@${boot.trim()}`
-        await writeFile(home.at('lock'), JSON.stringify({ pid, host: hostname(), started, doing: 'start' }))
-        await (await take(home, 'start'))()
-      } finally {
-        parent.kill()
-      }
-    }),
+test('a zombie process does not keep the lock', { skip: process.platform !== 'linux' && 'only Linux tells' }, () =>
+  withHome(async (home) => {
+    const parent = spawn('sh', ['-c', 'sleep 1000 & echo $!; exec sleep 1000'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    try {
+      const [text] = await once(parent.stdout, 'data')
+      const pid = Number(text)
+      // The shell would reap a child that ends before the `exec`.
+      const parentName = () => readFile(`/proc/${parent.pid}/comm`, 'utf8')
+      await until('the shell is replaced', async () => (await parentName()) === 'sleep\n')
+      process.kill(pid)
+      const fields = async () => (await readFile(`/proc/${pid}/stat`, 'utf8')).split(' ')
+      await until('it has ended', async () => (await fields())[2] === 'Z')
+      const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
+      const started = `${(await fields())[21]}@${boot.trim()}`
+      await writeFile(home.at('lock'), JSON.stringify({ pid, host: hostname(), started, doing: 'start' }))
+      await (await take(home, 'start'))()
+    } finally {
+      parent.kill()
+    }
+  }),
 )
 
 test('a damaged lock is recovered', () =>
@@ -119,8 +116,8 @@ test('a lock from another container of this machine is held while its process li
     await deep.make()
     const pulse = 'lock.1.abc.pulse'
     const module = new URL('../../../src/peer/home/pulse.ts', import.meta.url)
-    const script = `const { showPulse } = await import('${module}')
-      console.log(await showPulse('${deep.at(pulse)}') !== undefined)
+    const script = `const { startPulse } = await import('${module}')
+      console.log(await startPulse('${deep.at(pulse)}') !== undefined)
       setInterval(() => {}, 1000)`
     const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
       stdio: ['ignore', 'pipe', 'inherit'],

@@ -1,11 +1,12 @@
-// A home on a file system without shared memory maps cannot be used, but it is not damaged and nobody should move its catalog away.
+// A home directory on a file system without shared memory maps cannot be used. It is not damaged, so the error must not
+// advise moving its catalog away.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { Program } from '../../twins/program.ts'
 
-test('a home in a mergerfs pool is refused with advice, and stays whole', async (t) => {
+test('a home directory in a mergerfs pool is refused with advice, and is not damaged', async (t) => {
   await using program = await Program.open()
   const peer = await program.start('disk/home')
   const [{ cid }] = (await program.run(program.path('disk/home'), ['add', '-'], Buffer.from('kept'))).lines

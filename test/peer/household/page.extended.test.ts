@@ -1,4 +1,5 @@
-// A laptop, a NAS with a disk and alerts, a friend and a kit, set up through their pages alone; then the NAS goes, and the house.
+// Sets up a laptop, a NAS with a disk and alerts, a friend and a kit through their web pages alone. Then the NAS is
+// lost, and then the whole house.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// When a worker that pauses takes its steps, and which parts of a peer an event or a batch resumes.
+// When a worker runs while its peer is idle, and which parts of a peer are resumed by an event or a batch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

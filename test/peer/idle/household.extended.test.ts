@@ -1,4 +1,4 @@
-// What whole peers cost while nothing changes, and what they still notice then.
+// The traffic and disk access of idle peers, and the changes and failures that they still detect.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { times } from '../../../src/core/times.ts'
@@ -24,7 +24,7 @@ for (const isPrivate of [false, true])
     }
   })
 
-test('an edit travels at once, and wakes no other folder', async () => {
+test('an edit is synchronized at once, and wakes no other folder', async () => {
   using house = await householdOf()
   const others = () => house.map(({ disks }) => disks[1].accesses)
   const before = others()
@@ -57,7 +57,7 @@ test('a failed request reveals a silent machine before the next probe', async ()
   assert.ok(await house.run(2 * secondMs, () => sees(house[0], house[1]) !== 'alive'))
 })
 
-test('the others rest while a laptop sleeps, and it catches up when it wakes', async () => {
+test('the others stay idle while a laptop sleeps, and it catches up when it wakes', async () => {
   using house = await householdOf()
   house.cluster.sleep(house[2].sim)
   await house.run(5 * minuteMs)
@@ -69,7 +69,7 @@ test('the others rest while a laptop sleeps, and it catches up when it wakes', a
   assert.ok(await house.run(15 * secondMs, () => has(house[2], 'letter')))
 })
 
-test('a machine that owns no records finds a change whose news it missed', async () => {
+test('a machine that owns no records finds a change whose broadcast it missed', async () => {
   using house = await householdOf({ folders: 1, capacities: [1e9, 1e9, 0] })
   await house.run(5 * minuteMs)
   assert.ok(house[2].online.folders.get('f0').activity.isIdle)

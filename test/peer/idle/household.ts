@@ -1,9 +1,9 @@
 // Whole peers in virtual time, with counters for what they send, commit and ask of their folders' disks.
 import { silentLog } from '../../../src/base/log.ts'
-import { assemble } from '../../../src/peer/node/assemble.ts'
 import { Cluster } from '../../../src/lab/sim/cluster.ts'
 import { UserDisk } from '../../../src/lab/sim/folders/user-disk.ts'
 import { startLocalPeer } from '../../../src/lab/sim/peer/environment.ts'
+import { assemble } from '../../../src/peer/node/assemble.ts'
 
 export const [secondMs, minuteMs, hourMs] = [1_000, 60_000, 3_600_000]
 
@@ -28,9 +28,9 @@ export async function householdOf({ folders = 2, capacities = [1e9, 1e9, 1e9], i
       disk.accesses = 0
       count(disk.files, ['nodeAt'], () => disk.accesses++)
       // The kernel has the attributes of existing files in its cache. test/peer/idle/unseen-writes.test.ts has the case that it does not.
-      const seenAt = disk.files.seenAt.bind(disk.files)
-      disk.files.seenAt = (path) => {
-        const seen = seenAt(path)
+      const statAt = disk.files.statAt.bind(disk.files)
+      disk.files.statAt = (path) => {
+        const seen = statAt(path)
         if (seen?.kind === 'file') disk.accesses--
         return seen
       }

@@ -8,16 +8,18 @@ import { sleep, stayAwake, systemClock } from '../../../src/base/clock.ts'
 import { silentLog as log } from '../../../src/base/log.ts'
 import { platform } from '../../../src/base/platform.ts'
 import { WorkerLoop } from '../../../src/base/worker.ts'
-import { Activities } from '../../../src/core/activities.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { diskEvents } from '../../../src/content/files/system/disk-events.ts'
-import { watchTree } from '../../../src/folders/disk/fs/watch-tree.ts'
-import { Home } from '../../../src/peer/home/home.ts'
-import { StoreWatch } from '../../../src/peer/node/store-watch.ts'
+import { storeTimes } from '../../../src/content/store/limits.ts'
 import { MissingFiles } from '../../../src/content/store/missing.ts'
 import { openStore } from '../../../src/content/store/open.ts'
 import { Scrub } from '../../../src/content/store/scrub.ts'
+import { Activities } from '../../../src/core/activities.ts'
+import { limits } from '../../../src/core/limits.ts'
+import { times } from '../../../src/core/times.ts'
+import { watchTree } from '../../../src/folders/disk/fs/watch-tree.ts'
+import { Home } from '../../../src/peer/home/home.ts'
+import { nodeTimes } from '../../../src/peer/node/limits.ts'
+import { StoreWatch } from '../../../src/peer/node/store-watch.ts'
 import { deps, putAll, raw, withFolder } from '../../content/store/stores.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { until } from '../../twins/until.ts'
@@ -91,7 +93,7 @@ test('reads of an idle store leave its lock file alone, and still see the next c
     await clock.advance(times.idleAfterMs)
     await watch.step()
     await afterTimers()
-    await clock.advance(times.idleReaderMs)
+    await clock.advance(nodeTimes.idleReaderMs)
     assert.deepEqual([await isDirtiedByReads(), await isDirtiedByReads()], [false, false])
     await table.write([{ put: 'key', value: Uint8Array.of(7) }])
     assert.equal(table.get('key')[0], 7)
@@ -109,14 +111,14 @@ async function runInBatches(workerOf, forMs) {
   await clock.advance(1_000)
 }
 
-test('batches look for every block file within a day', async () => {
+test('batches check within a day that every block file exists', async () => {
   let looked = 0
   const look = async (_, count) => {
     looked += count
     return { lost: [], upTo: Uint8Array.of(1) }
   }
-  const store = { look, stats: () => ({ blocks: 1e6 }), onLost() {}, requireHome() {} }
-  await runInBatches((ports) => new MissingFiles({ ...ports, store }), times.filesCycleMs)
+  const store = { checkFiles: look, stats: () => ({ blocks: 1e6 }), onLost() {}, requireHome() {} }
+  await runInBatches((ports) => new MissingFiles({ ...ports, store }), storeTimes.filesCycleMs)
   assert.ok(looked >= 1e6 && looked < 1.01e6, `${looked}`)
 })
 
@@ -129,7 +131,7 @@ test('batches scrub every block within the cycle, and nothing in between', async
       return { blocks: 16, bytes, problems: [], upTo: isLast ? undefined : Uint8Array.of(1) }
     }
     return new Scrub({ ...ports, table, store: { examine, stats: () => ({ bytes: slices * bytes }) } })
-  }, times.scrubCycleMs)
-  assert.ok(readAtMs[slices - 1] <= times.scrubCycleMs)
+  }, storeTimes.scrubCycleMs)
+  assert.ok(readAtMs[slices - 1] <= storeTimes.scrubCycleMs)
   assert.ok(readAtMs.every((ms) => ms % times.batchEveryMs < 60_000))
 })

@@ -5,7 +5,7 @@ import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { UnseenWrites } from '../../../src/folders/disk/scan/unseen-writes.ts'
 import { householdOf, minuteMs } from './household.ts'
 
-test('a write through a hard link arrives within a minute, and the folder then rests again', async () => {
+test('a write through a hard link arrives within a minute, and the folder then becomes idle again', async () => {
   using house = await householdOf({ folders: 1, capacities: [1e9, 1e9] })
   const [here, there] = house.map(({ disks }) => disks[0].files)
   here.losesEvent = () => true
@@ -17,17 +17,17 @@ test('a write through a hard link arrives within a minute, and the folder then r
 })
 
 function folderOf(count) {
-  const seen = { kind: 'file', sizeBytes: 1 }
-  const rows = Array.from({ length: count }, (_, at) => ({ path: `${at}`, seen }))
+  const stat = { kind: 'file', sizeBytes: 1 }
+  const rows = Array.from({ length: count }, (_, at) => ({ path: `${at}`, stat }))
   const disk = { sizes: new Map(), changed: [], looks: 0, reads: 0, isCold: false }
-  const lookAll = async (paths) => {
+  const statAll = async (paths) => {
     disk.looks += paths.length
     if (disk.isCold) disk.reads++
-    return paths.map((path) => ({ ...seen, sizeBytes: disk.sizes.get(path) ?? 1 }))
+    return paths.map((path) => ({ ...stat, sizeBytes: disk.sizes.get(path) ?? 1 }))
   }
   const writes = new UnseenWrites({
-    files: { lookAll, deviceReads: () => disk.reads },
-    memory: { all: (after = -1) => rows.slice(Number(after) + 1).values() },
+    files: { statAll, deviceReads: () => disk.reads },
+    index: { all: (after = -1) => rows.slice(Number(after) + 1).values(), get: (path) => rows[path], onWrite() {} },
     root: { at: (path) => path },
     onChanged: (path) => disk.changed.push(path),
   })
@@ -39,16 +39,23 @@ function folderOf(count) {
   return { disk, writes, round }
 }
 
-for (const [count, expected] of [
-  [10_000, [10_000, 10_000, 10_000, 10_000]],
-  [20_001, [10_000, 10_000, 1, 10_000]],
-])
-  test(`rounds over ${count} files are bounded, reach all, and report each change once`, async () => {
-    const { disk, round } = folderOf(count)
-    disk.sizes.set('0', 2).set(`${count - 1}`, 2)
-    for (const looks of expected) assert.equal(await round(), looks)
-    assert.deepEqual(disk.changed, ['0', `${count - 1}`])
-  })
+test('every round checks all of 10,000 files, and each change is reported once', async () => {
+  const { disk, round } = folderOf(10_000)
+  disk.sizes.set('0', 2).set('9999', 2)
+  for (let at = 0; at < 4; at++) assert.equal(await round(), 10_000)
+  assert.deepEqual(disk.changed, ['0', '9999'])
+})
+
+test('a larger folder is checked in slices, and a file that has changed before is checked in every round', async () => {
+  const { disk, round } = folderOf(20_001)
+  disk.sizes.set('0', 2).set('20000', 2)
+  assert.equal(await round(), 10_001)
+  for (let at = 0; at < 25; at++) assert.ok((await round()) <= diskLimits.sliceFiles + 2)
+  assert.deepEqual(disk.changed, ['0', '20000'])
+  disk.sizes.set('20000', 3)
+  await round()
+  assert.deepEqual(disk.changed, ['0', '20000', '20000'])
+})
 
 test('rounds that read from a quiet disk stop until the next scan', async () => {
   const { disk, writes, round } = folderOf(1)
@@ -59,11 +66,11 @@ test('rounds that read from a quiet disk stop until the next scan', async () => 
   }
   for (let cold = 0; cold < diskLimits.coldRoundsMax; cold++) assert.equal(await round(), 1)
   assert.equal(await round(), 0)
-  writes.afterScan()
+  writes.afterScan(1)
   assert.equal(await round(), 1)
 })
 
-test('reads that are far apart stop nothing', async () => {
+test('disk reads that are far apart do not stop the rounds', async () => {
   const { disk, round } = folderOf(1)
   for (let at = 0; at < 10 * diskLimits.warmRoundsLeast; at++) {
     disk.isCold = at % (diskLimits.warmRoundsLeast + 1) === 0

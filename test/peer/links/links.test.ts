@@ -1,12 +1,12 @@
-// Who can open the links of a machine: where they might open, what is made of the tries, and that trying for others shows them nothing.
+// The reachability of links: candidate URLs, evaluating probes, and that a probe request cannot fetch anything else.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/base/random.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { type Place, type ProbeResult, placesOf, verdictOf } from '../../../src/peer/links/places.ts'
+import { LinkReachability, type Others } from '../../../src/peer/links/reachability.ts'
 import { answers, answerTries, questions } from '../../../src/peer/node/link-tries.ts'
-import { Opening, type Others } from '../../../src/peer/links/reachability.ts'
-import { type Place, placesOf, type Try, verdictOf } from '../../../src/peer/links/places.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 const around = {
@@ -30,7 +30,7 @@ test('links begin with an address that others can reach', () => {
   assert.deepEqual(urls({ own: ['127.0.0.1'] }), [['http://127.0.0.1:8101', 'machine']])
 })
 
-test('nobody is said to reach what nobody has reached', () => {
+test('the verdict claims no more reachability than the probes show', () => {
   const whom = ['machine', 'home', 'everybody'] as const
   const place = fc.record({
     url: fc.constantFrom('http://a', 'http://b', 'http://c', 'http://d'),
@@ -48,7 +48,7 @@ test('nobody is said to reach what nobody has reached', () => {
       fc.uniqueArray(place, { minLength: 1, maxLength: 4, selector: ({ url }) => url }),
       tries,
       (places: Place[], given) => {
-        const all: Try[] = given.map(([at, one]) => ({ ...one, place: places[at % places.length]! }))
+        const all: ProbeResult[] = given.map(([at, one]) => ({ ...one, place: places[at % places.length]! }))
         const { url, opens } = verdictOf(places, all)
         const opened = all.filter((one) => one.opened && one.place.url === url)
         if (opens === 'machine') return
@@ -78,7 +78,7 @@ function machine({ open, remote }: { open: string[]; remote: string }) {
     addresses: ['/ip4/203.0.113.7/tcp/4101'],
     nameOf: (peer) => peer,
   }
-  const opening: Opening = new Opening({
+  const opening: LinkReachability = new LinkReachability({
     publicUrl: () => '',
     others: () => others,
     own: () => around.own,
@@ -90,7 +90,7 @@ function machine({ open, remote }: { open: string[]; remote: string }) {
   return { opening, fetched, attic, clock }
 }
 
-test('a member tries the addresses, and what it reaches counts', async () => {
+test('a member probes the addresses, and its results count', async () => {
   const lan = 'http://192.168.1.7:8101/'
   const near = await machine({ open: [lan], remote: '/ip4/192.168.1.8/tcp/1' }).opening.base()
   assert.deepEqual([near.opens, near.url], ['home', 'http://192.168.1.7:8101'])
@@ -105,7 +105,7 @@ test('a member tries the addresses, and what it reaches counts', async () => {
   assert.deepEqual([far.opens, far.url], ['everybody', 'http://203.0.113.7:8101'])
 })
 
-test('a member in another network does not speak for the home network', async () => {
+test('a failed probe from another network does not count against a home address', async () => {
   const base = await machine({ open: [], remote: '/ip4/198.51.100.1/tcp/1' }).opening.base()
   assert.deepEqual([base.opens, base.url], ['home', 'http://192.168.1.7:8101'])
 })
@@ -122,7 +122,7 @@ test('links.home offers private addresses only, the likeliest first', () => {
   assert.match(verdictOf(places, tries, { isHomeOpen: true }).note, /does not answer at an address of a home network/)
 })
 
-test('whoever asks for a try gets nothing else opened', async () => {
+test('a probe request cannot make a member fetch other URLs', async () => {
   const { attic, fetched } = machine({ open: ['http'], remote: '' })
   const urls = [
     'http://192.168.1.1/reboot',

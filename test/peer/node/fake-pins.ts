@@ -1,13 +1,13 @@
-// Pins that copy nothing: they write down what they are asked and answer what a test has put there. For tests of what
-// stands before them; whether copies are made is tested where they are made.
+// Fake pins that replicate nothing: they record each call and return the answers that a test has set. They are for
+// testing the callers of pins; replication has its own tests.
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, PlaceInfo } from '../../../src/api/pins.ts'
 import type { Abortable } from '../../../src/base/abort.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
-import type { Reporting } from '../../../src/core/progress.ts'
 import type { Pins } from '../../../src/content/pins/pins.ts'
 import type { Change } from '../../../src/content/pins/ports.ts'
 import type { PinOptions } from '../../../src/content/pins/types.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
+import type { Reporting } from '../../../src/core/progress.ts'
 
 export class FakePins implements Pins {
   readonly pins = new Map<string, PinInfo>()
@@ -39,7 +39,7 @@ export class FakePins implements Pins {
     return this.pins.delete(String(cid))
   }
 
-  change(): void {}
+  updateSettings(): void {}
 
   readonly pool = { upgrades: { pending: () => [], check: async () => ['a member of an earlier release'] } }
 
@@ -49,7 +49,7 @@ export class FakePins implements Pins {
     return { usedBytes: await this.used(peer), freeBytes: undefined }
   }
 
-  async called(label: string): Promise<PinInfo[]> {
+  async findByLabel(label: string): Promise<PinInfo[]> {
     return [...this.pins.values()].filter((pin) => pin.label === label)
   }
 
@@ -62,7 +62,7 @@ export class FakePins implements Pins {
     return true
   }
 
-  async letGo(): Promise<boolean> {
+  async releaseOwnCopy(): Promise<boolean> {
     this.asked.push({ what: 'let go' })
     return this.lettingGo.shift() ?? true
   }
@@ -71,11 +71,11 @@ export class FakePins implements Pins {
     return this.pins.get(String(cid))
   }
 
-  async outlook(cid: CID): Promise<PinInfo | undefined> {
+  async initialStatus(cid: CID): Promise<PinInfo | undefined> {
     return this.foreseen && { ...this.pins.get(String(cid))!, ...this.foreseen }
   }
 
-  async waiting() {
+  async shortage() {
     return { pins: 0, reasons: [], unreached: [] }
   }
 
@@ -102,7 +102,7 @@ export class FakePins implements Pins {
     return 0
   }
 
-  mend(): void {
+  repair(): void {
     this.asked.push({ what: 'mend' })
   }
 

@@ -1,5 +1,5 @@
-// A disk on which nothing is free, for real: a small one is mounted, which needs root. Commands that only need the store
-// still run, and `gc` frees what it can, in the room that was kept for this.
+// A really full disk: the tests mount a small one, which needs root. Commands that need only the store still run, and
+// `gc` uses the reserved space to free what it can.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -11,12 +11,12 @@ import { Readable } from 'node:stream'
 import { type TestContext, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
 import { systemRandom } from '../../../src/base/random.ts'
+import { StoreError, writeError } from '../../../src/content/store/errors.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { reserves } from '../../../src/core/reserves.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { makeReserve, removable, withReserve } from '../../../src/peer/home/reserve.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
-import { StoreError, writeError } from '../../../src/content/store/errors.ts'
 
 const options = { skip: process.getuid?.() !== 0 && 'mounting a small disk needs root' }
 
@@ -40,7 +40,7 @@ async function withSmallDisk(t: TestContext, size: string, work: (disk: string) 
 
 const fill = (path: string) => assert.rejects(writeFile(path, randomBytes(64 << 20)), { code: 'ENOSPC' })
 
-test('a disk without any room left still takes commands, and gc makes room', options, (t) =>
+test('commands still run on a completely full disk, and gc frees space', options, (t) =>
   withSmallDisk(t, '48m', async (disk) => {
     const home = new Home(join(disk, 'home'))
     const offline = (doing: string) => openPeer({ home, online: false, doing })
@@ -79,7 +79,7 @@ test('a disk without any room left still takes commands, and gc makes room', opt
   }),
 )
 
-test('a disk is full, and not broken, if there was room for a part of what was written', options, (t) =>
+test('a partial write is reported as a full disk, not a broken one', options, (t) =>
   withSmallDisk(t, '1m', async (disk) => {
     const error = new Error('Input/output error')
     assert.equal(writeError(error, disk).code, 'STORE_FAILED')
@@ -88,7 +88,7 @@ test('a disk is full, and not broken, if there was room for a part of what was w
   }),
 )
 
-test('a root can be let go of in the room of the reserve', async () => {
+test('a root can be released by using the reserved space', async () => {
   const home = new Home(await mkdtemp(join(tmpdir(), 'potluck-reserve-')))
   const { cid } = Block.of(codecs.raw, randomBytes(9))
   const kept = new Set([cid])

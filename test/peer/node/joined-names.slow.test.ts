@@ -1,7 +1,7 @@
 // Every command that takes the name of a machine knows it as soon as that machine has joined, on any member.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Machines } from '../../../src/peer/node/machines.ts'
+import { MachineNameSync } from '../../../src/peer/node/machines.ts'
 import { clusterOf, memberAt } from '../../twins/cluster.ts'
 
 test('a machine can be named right after it has joined, before it has published its name', async (context) => {
@@ -20,9 +20,9 @@ test('a machine can be named right after it has joined, before it has published 
       return { peerId: (await memberAt(other, id)) ? undefined : id }
     },
   }
-  const { step } = Machines.prototype
+  const { step } = MachineNameSync.prototype
   // A machine publishes its name in the background, which may take longer than the next command takes to start.
-  const published = context.mock.method(Machines.prototype, 'step')
+  const published = context.mock.method(MachineNameSync.prototype, 'step')
   for (const [name, command] of Object.entries(commands)) {
     const machine = await cluster.start(name)
     const commandBegun = Promise.withResolvers()

@@ -1,17 +1,25 @@
-// Whatever a peer may come to send, its largest included, is taken by whoever reads it: a bound of a reader that is smaller than
-// what senders make goes unnoticed until a cluster has grown into it.
+// The largest message that a peer can send must be accepted by its receiver. A receiver's limit that is too low would
+// otherwise go unnoticed until a cluster grows large enough to reach it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode } from '@ipld/dag-cbor'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
+import { pinLimits } from '../../../src/content/pins/limits.ts'
+import * as pinMessages from '../../../src/content/pins/messages.ts'
+import { decodePin, encodePin } from '../../../src/content/pins/pin.ts'
+import { decodeSet, decodeWrite, encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
+import { recordLimits } from '../../../src/content/records/limits.ts'
+import * as records from '../../../src/content/records/messages.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { limits } from '../../../src/core/limits.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
+import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { decodeEntry, type Entry, signClaim, signNotice } from '../../../src/network/members/claim.ts'
+import { memberLimits } from '../../../src/network/members/limits.ts'
 import * as members from '../../../src/network/members/messages.ts'
-import { claimsToTell, fitting } from '../../../src/network/members/reconciling.ts'
+import { claimsToAttach, fitting } from '../../../src/network/members/reconciling.ts'
 import { decodeInvite } from '../../../src/network/p2p/secrets/invite.ts'
 import { decodeRotation, signRotation } from '../../../src/network/p2p/secrets/rotation-message.ts'
 import {
@@ -23,11 +31,6 @@ import {
   secretsOf,
 } from '../../../src/network/p2p/secrets/secrets.ts'
 import { ValidSecrets } from '../../../src/network/p2p/secrets/valid-secrets.ts'
-import * as pinMessages from '../../../src/content/pins/messages.ts'
-import { decodePin, encodePin } from '../../../src/content/pins/pin.ts'
-import { decodeSet, decodeWrite, encodeSet, signWrites } from '../../../src/content/records/encoding.ts'
-import * as records from '../../../src/content/records/messages.ts'
-import { simulatedSigner } from '../../../src/lab/sim/proofs.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
@@ -66,7 +69,7 @@ function afterRotations(count: number, members: PeerId[]): Secrets {
   return secrets
 }
 
-test('members take the proofs of each other after any number of rotations', () => {
+test('members accept proofs of membership after any number of rotations', () => {
   holds(most(limits.secretsKeptMax + 2), (rotations) => {
     const secrets = afterRotations(rotations, [self])
     const proof = new ValidSecrets(clock, { self, secrets, bootstrap: [] }).proof()!
@@ -86,8 +89,8 @@ test('members take the proofs of each other after any number of rotations', () =
   })
 })
 
-test('members take all that is known of each other', () => {
-  const sizes = fc.tuple(most(limits.membersMax), most(limits.forgottenMax), most(limits.claimAddressesMax))
+test('the largest membership messages are accepted', () => {
+  const sizes = fc.tuple(most(limits.membersMax), most(limits.forgottenMax), most(memberLimits.claimAddressesMax))
   holds(sizes, ([joined, notices, addresses]) => {
     const entries = map(joined, notices, addresses)
     for (const entry of entries.slice(0, 10)) assert.deepEqual(decodeEntry(entry.bytes), entry)
@@ -95,7 +98,7 @@ test('members take all that is known of each other', () => {
     assert.deepEqual(members.answers.compare.decode(members.answers.compare.encode({ ids })), { ids })
     const exchange = { kind: 'exchange', entries: fitting(entries), wanted: ids } as const
     assert.deepEqual(members.requests.decode(members.requests.encode(exchange)), exchange)
-    const claims = claimsToTell(new Map(entries.map((entry) => [entry.peer, entry])))
+    const claims = claimsToAttach(new Map(entries.map((entry) => [entry.peer, entry])))
     const asked = {
       epoch: 'e'.repeat(32),
       stamp: 's'.repeat(32),
@@ -109,13 +112,13 @@ test('members take all that is known of each other', () => {
       claims,
     })
     const bytesOfClaims = claims.reduce((sum, { byteLength }) => sum + byteLength, 0)
-    assert.ok(bytesOfClaims + limits.recordBytesPerMessage + limits.recordSiblingsBytesMax < limits.callBytesMax)
+    assert.ok(bytesOfClaims + recordLimits.bytesPerMessage + recordLimits.siblingsBytesMax < limits.callBytesMax)
     const rumours = members.rumours.decode(members.rumours.encode(entries.map((entry) => entry.bytes)))
-    assert.equal(rumours.length, Math.min(entries.length, limits.rumoursMax))
+    assert.equal(rumours.length, Math.min(entries.length, memberLimits.rumoursMax))
   })
 })
 
-test('secrets, rotations and invite lines come back as they were, with as many members and addresses as there may be', () => {
+test('secrets, rotations and invites round-trip with the maximum number of members and addresses', () => {
   holds(fc.tuple(most(limits.secretsKeptMax), most(limits.membersMax)), ([rotations, count]) => {
     const secrets = afterRotations(rotations, peers.slice(0, count))
     assert.deepEqual(decodeSecrets(encodeSecrets(secrets)), secrets)
@@ -129,12 +132,12 @@ test('secrets, rotations and invite lines come back as they were, with as many m
   })
 })
 
-test('records take the largest of each other', () => {
-  const sizes = fc.tuple(most(limits.recordStoresMax), most(16), most(limits.recordValueBytesMax))
+test('the largest record messages are accepted', () => {
+  const sizes = fc.tuple(most(recordLimits.storesMax), most(16), most(limits.recordValueBytesMax))
   holds(sizes, ([stores, siblings, valueBytes]) => {
     const key = 'k'.repeat(limits.recordKeyBytesMax)
     const storeIds = Array.from({ length: stores }, () => Buffer.from(random.bytes(8)).toString('base64url'))
-    const seen = new Map([...storeIds, 'own'].slice(-limits.recordStoresMax).map((id) => [id, 2 ** 40] as const))
+    const seen = new Map([...storeIds, 'own'].slice(-recordLimits.storesMax).map((id) => [id, 2 ** 40] as const))
     const ids = Array.from({ length: siblings }, () => Buffer.from(random.bytes(12)).toString('base64url')).sort()
     const parts = ids.map((id) => ({
       key,
@@ -144,8 +147,8 @@ test('records take the largest of each other', () => {
       atMs: 2 ** 41,
     }))
     const writes = signWrites(signer, parts)
-    const past = Array.from({ length: limits.recordPastIdsMax }, () => ({ rank: 2 ** 50, id: 'p'.repeat(16) }))
-    const dots = Array.from({ length: limits.recordDotsMax }, (_, count) => ({ store: 'own', count }))
+    const past = Array.from({ length: recordLimits.pastIdsMax }, () => ({ rank: 2 ** 50, id: 'p'.repeat(16) }))
+    const dots = Array.from({ length: recordLimits.dotsMax }, (_, count) => ({ store: 'own', count }))
     const set = { seen, siblings: writes.map((write) => ({ dots, write })), past }
     assert.deepEqual(decodeSet(key, encodeSet(set)), set)
     for (const write of writes) {
@@ -157,16 +160,16 @@ test('records take the largest of each other', () => {
   })
 })
 
-test('pins take the largest of each other', () => {
-  const sizes = fc.tuple(most(limits.pinWishesMax), most(limits.pinEndedWishesMax), most(limits.pinsPerMessage))
+test('the largest pin messages are accepted', () => {
+  const sizes = fc.tuple(most(pinLimits.requestsMax), most(pinLimits.endedRequestsMax), most(pinLimits.perMessage))
   const block = Block.of(codecs.raw, Uint8Array.of(1))
-  holds(sizes, ([wishes, ended, pins]) => {
+  holds(sizes, ([pinRequests, ended, pins]) => {
     const cid = block.cid.toString()
     const id = (index: number) => `${index}`.padStart(16, '0')
     const pin = {
       cid,
       sizeBytes: 2 ** 50,
-      wishes: Array.from({ length: wishes }, (_, at) => {
+      pinRequests: Array.from({ length: pinRequests }, (_, at) => {
         return { id: id(at), by: self, copies: limits.copiesMax, expiresMs: 2 ** 41, offload: true }
       }),
       ended: Array.from({ length: ended }, (_, at) => ({ id: id(at), by: self, atMs: 2 ** 41 })),
@@ -193,7 +196,7 @@ test('pins take the largest of each other', () => {
     assert.equal(pinMessages.answers.decode(pinMessages.answers.encode(answer)).kind, 'progress')
     const audit = {
       kind: 'audit',
-      blocks: new Array<CID>(limits.pinsAudited).fill(block.cid),
+      blocks: new Array<CID>(pinLimits.audited).fill(block.cid),
       nonce: bytes(32),
     } as const
     assert.deepEqual(pinMessages.requests.decode(pinMessages.requests.encode(audit)), audit)

@@ -1,12 +1,12 @@
-// What machines are called: each tells its own name, all others learn it, and nobody can rename another.
+// Machine names: each machine publishes its own, all others learn it, and no machine can rename another.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
 import { whileActive } from '../../../src/base/worker.ts'
+import type { Found } from '../../../src/content/records/types.ts'
 import type { Member } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
-import { Machines, type MachinesDeps, machinePrefix } from '../../../src/peer/node/machines.ts'
-import type { Found } from '../../../src/content/records/types.ts'
+import { MachineNameSync, type MachinesDeps, machinePrefix } from '../../../src/peer/node/machines.ts'
 import { newPeerId } from '../../twins/dht.ts'
 import { MemoryTable } from '../../twins/table.ts'
 
@@ -52,20 +52,20 @@ function machine(
   self: PeerId,
   name: string,
   { standing = 'member', peers = [laptop, attic], onChange = () => () => {} }: Partial<MembersTwin> = {},
-): Machines {
+): MachineNameSync {
   const members = {
     self,
     standing,
     members: () => peers.map((peer) => ({ peer, state: 'joined' }) as Member),
     onChange,
   }
-  return new Machines(
+  return new MachineNameSync(
     { members: members as MachinesDeps['members'], records: records.seenBy(self), table: new MemoryTable() },
     { name },
   )
 }
 
-test('each tells its name once, and learns those of the others at once or with its next look', async () => {
+test('each machine publishes its name once, and learns the others at once or at its next poll', async () => {
   const records = new Shared()
   using first = machine(records, laptop, 'laptop')
   const alone = await first.step(signal)
@@ -87,7 +87,7 @@ test('each tells its name once, and learns those of the others at once or with i
   assert.equal(second.names.get(laptop), 'old laptop')
 })
 
-test('nobody can rename another machine, or give it a name that does harm', async () => {
+test('a name is ignored if another machine wrote it, or if it is invalid', async () => {
   const records = new Shared()
   using own = machine(records, laptop, 'laptop')
   records.write(machinePrefix + attic, laptop, 'mine')
@@ -99,7 +99,7 @@ test('nobody can rename another machine, or give it a name that does harm', asyn
   assert.equal(records.written.get(machinePrefix + laptop)?.siblings[0]?.author, laptop, 'it has taken its name back')
 })
 
-test('a machine that comes back as a new member has its name to itself', async () => {
+test('a machine that rejoins with a new identity takes over its old name', async () => {
   const records = new Shared()
   using own = machine(records, laptop, 'laptop')
   const forgotten = newPeerId(random)
@@ -107,7 +107,7 @@ test('a machine that comes back as a new member has its name to itself', async (
   assert.deepEqual([...own.names.keys()], [laptop, attic])
 })
 
-test('a machine that is no member knows its own name, and writes nothing', async () => {
+test('a non-member knows its own name, and writes nothing', async () => {
   const records = new Shared()
   using hub = machine(records, laptop, 'hub', { standing: 'none' })
   await hub.step(signal)
@@ -115,7 +115,7 @@ test('a machine that is no member knows its own name, and writes nothing', async
   assert.equal(records.writes, 0)
 })
 
-test('a machine that joins is asked for its name at once, though others keep it', async () => {
+test('the name of a new member is read at once, even if only other machines store it', async () => {
   const peers = [laptop]
   let tell: (change: { view: boolean }) => void = () => {}
   const onChange: MembersTwin['onChange'] = (listen) => {

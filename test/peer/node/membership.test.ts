@@ -71,19 +71,19 @@ test('leaving waits until others hold the content too, and shows what is left', 
   assert.deepEqual(told, ['begin', 'finish'])
 })
 
-test('who is alone and holds nothing leaves at once', async () => {
+test('a sole member without content leaves at once', async () => {
   fakePins.isDrained = false
   await clock.until(leaveCluster(cluster([]), clock, {}))
   assert.deepEqual(told, ['begin', 'finish'])
 })
 
-test('a member does not leave with what others have lost since they proved it', async () => {
+test('a member does not leave while others have lost copies that they had proven', async () => {
   fakePins.proofs = [false, false]
   await clock.until(leaveCluster(cluster([member('12D3b')]), clock, {}))
   assert.deepEqual([fakePins.proofs, told], [[], ['begin', 'finish']])
 })
 
-test('who holds content alone does not leave it behind', async () => {
+test('a member with content cannot leave unless another can take it over', async () => {
   const full = member('12D3b', { capacity: 0 })
   await leaveCluster(cluster([full]), clock, {})
   fakePins.pinsHeld = 1
@@ -92,7 +92,7 @@ test('who holds content alone does not leave it behind', async () => {
   await leaveCluster(cluster([member('12D3b')]), clock, {})
 })
 
-test('each member is asked how much it holds; who is silent costs a second, all together', async () => {
+test('each member is asked how much it holds, and unresponsive ones delay the list by one second in total', async () => {
   const asked: string[] = []
   fakePins.used = (peer) => {
     asked.push(peer)
@@ -120,7 +120,7 @@ test('each member is asked how much it holds; who is silent costs a second, all 
   )
 })
 
-test('a change is previewed as people write it', async () => {
+test('a preview accepts a change as the user types it', async () => {
   const components = cluster([member('12D3KooWabcdef')])
   const self = '12D3me' as PeerId
   const figures = { pins: 2, bytes: 300, byPeer: { b: 300 }, short: 1, unreached: [] }

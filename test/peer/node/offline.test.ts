@@ -1,16 +1,16 @@
-// Content without a running peer: what is here, and what is kept of it.
+// Reading content without a running peer, and which of its blocks are copied into the store.
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import type { CID } from 'multiformats/cid'
-import type { BlockStore, Lease } from '../../../src/core/ports.ts'
 import { addStream } from '../../../src/content/files/add/add.ts'
 import { linksBesidesPieces } from '../../../src/content/files/write/leaf-groups.ts'
+import type { BlockStore, Lease } from '../../../src/core/ports.ts'
 import { contentOf } from '../../../src/peer/operations/content.ts'
 import { tinyV1 } from '../../content/files/trees.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 
-test('pieces in files of the user go into the store only for those who want them there', async () => {
+test('pieces in user files are copied into the store only if the caller asks for that', async () => {
   const [readable, kept] = [new MemoryBlocks(), new MemoryBlocks()]
   const bytes = Buffer.from('twenty bytes of text')
   const { cid: root } = await addStream({ writer: readable }, Readable.from([bytes]), { profile: tinyV1 })

@@ -1,15 +1,15 @@
-// Changing the cluster that a home belongs to: a crash or a failure at any step leaves the old state or the new one, and those
-// who want a change at the same time take turns.
+// Joining and leaving a cluster: a crash or a failure at any step leaves the old state or the new one, and concurrent
+// changes run one at a time.
 import assert from 'node:assert/strict'
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Table } from '../../../src/core/ports.ts'
-import { type Change, changeHome, finishChange, wayBack } from '../../../src/peer/home/change.ts'
-import { Home, type HomeFile } from '../../../src/peer/home/home.ts'
 import { encodeInvite } from '../../../src/network/p2p/secrets/invite.ts'
-import { leaving } from '../../../src/peer/node/join.ts'
+import { type Change, changeHome, finishChange, inverseChange } from '../../../src/peer/home/change.ts'
+import { Home, type HomeFile } from '../../../src/peer/home/home.ts'
+import { planLeave } from '../../../src/peer/node/join.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { MemoryTable } from '../../twins/table.ts'
 import { until } from '../../twins/until.ts'
@@ -52,7 +52,7 @@ class MortalHome extends Home {
   }
 }
 
-test('a home that is killed while it changes opens in the old state or in the new one', async () => {
+test('after a crash during a change, a home directory opens in the old state or the new one', async () => {
   const seen = new Set<string>()
   for (let steps = 0; !seen.has('whole'); steps++) {
     const home = new MortalHome(join(directory, `killed ${steps}`))
@@ -73,7 +73,7 @@ test('a home that is killed while it changes opens in the old state or in the ne
     )
     home.steps = Number.POSITIVE_INFINITY
     await finishChange(deps)
-    const now = await wayBack(deps, old)
+    const now = await inverseChange(deps, old)
     const state = now.files['config.json']!
     seen.add(state)
     assert.deepEqual(now, state === 'old' ? old : next, `killed after ${steps} steps`)
@@ -81,14 +81,14 @@ test('a home that is killed while it changes opens in the old state or in the ne
   assert.deepEqual(seen, new Set(['old', 'next', 'whole']))
 })
 
-test('whoever leaves keeps nothing of what it knew and kept as a member', async () => {
-  const { files, tables } = await leaving(homeOf('leaver'))
+test('a peer that leaves deletes all its cluster state', async () => {
+  const { files, tables } = await planLeave(homeOf('leaver'))
   assert.equal(files['cluster.key'], null)
   // The names in existing homes.
   assert.deepEqual(tables, { members: [], records: [], replicas: [], rejoin: [] })
 })
 
-test('several that join, rotate and set something at once take turns', async () => {
+test('concurrent joins, rotations and changes of settings run one at a time', async () => {
   await using member = await open(homeOf('member'))
   await using peer = await open(homeOf('joins often'))
   const { line } = await member.invite()
@@ -103,7 +103,7 @@ test('several that join, rotate and set something at once take turns', async () 
   assert.equal((await peer.config('zone')).zone, 'attic')
 })
 
-test('a line that the peer cannot open with leaves it in its cluster', async () => {
+test('a peer stays in its cluster if it cannot go online with an invite', async () => {
   const home = homeOf('stays')
   await using peer = await open(home)
   const before = await home.readFile('cluster.key')
@@ -117,7 +117,7 @@ test('a line that the peer cannot open with leaves it in its cluster', async () 
   assert.ok(!(await readdir(home.path)).includes('change.json'))
 })
 
-test('a machine that was shut out is told so, and a new line makes it a member again', async () => {
+test('an excluded machine reports its exclusion, and a new invite makes it a member again', async () => {
   await using host = await open(homeOf('host'))
   await using guest = await open(homeOf('guest'))
   await guest.join((await host.invite()).line)
@@ -132,7 +132,7 @@ test('a machine that was shut out is told so, and a new line makes it a member a
   assert.ok(await isThere(peerId))
 })
 
-test('a peer that cannot go online again says so, and does as soon as it can', async () => {
+test('a peer that cannot go online again reports that, and retries until it can', async () => {
   const home = homeOf('returns')
   await using member = await open(homeOf('another member'))
   await using peer = await open(home)

@@ -1,5 +1,5 @@
-// Peers in one process over real sockets: a fetch that takes from several, and what one that lies, rots, vanishes or lacks
-// half of it costs.
+// Peers in one process over real sockets: fetching from several holders, including ones that send wrong data, have
+// corrupted blocks, disappear or lack half of the content.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -75,7 +75,7 @@ async function rot(name: string): Promise<void> {
 
 const signal = () => AbortSignal.timeout(60_000)
 
-test('several holders contribute, and what is written is what was added', () =>
+test('several holders contribute, and the written file equals the added one', () =>
   withCluster('three', 3, async (cid, holders, eve) => {
     const output = join(directory, 'three-output')
     const got = await eve.get(cid, { output, signal: signal() })
@@ -87,7 +87,7 @@ test('several holders contribute, and what is written is what was added', () =>
     assert.ok(eve.settings.mdns === false)
   }))
 
-test('a holder whose disk rotted is found out, and the others bring the rest', () =>
+test('a holder with corrupted blocks is detected, and the others supply the rest', () =>
   withCluster('rot', 2, async (cid, _holders, eve) => {
     await rot('rot-0')
     const output = join(directory, 'rot-output')
@@ -112,7 +112,7 @@ test('a holder that vanishes in the middle costs only its share', () =>
     assert.deepEqual(await readFile(output), film)
   }))
 
-test('a fetch that was stopped goes on where it was', () =>
+test('an interrupted fetch resumes where it stopped', () =>
   withCluster('resume', 1, async (cid, [holder], eve) => {
     const stop = new AbortController()
     const stopped = eve.pinAdd(cid, {
@@ -127,7 +127,7 @@ test('a fetch that was stopped goes on where it was', () =>
     assert.equal(eve.identity().peerId, before)
   }))
 
-test('what was fetched into a file takes its room once, and is still there to read, to serve and to pin', () =>
+test('content fetched into a file is stored once, and can still be read, served and pinned', () =>
   withCluster('once', 1, async (_cid, [holder], eve) => {
     const output = join(directory, 'once-output')
     const { cid } = await holder!.add(join(directory, 'film'))
@@ -149,7 +149,7 @@ test('what was fetched into a file takes its room once, and is still there to re
     assert.deepEqual(await read(eve), film.subarray(5_000_000, 6_000_000), 'a pin does not rely on a file of hers')
   }))
 
-test('a range of a remote file brings only the blocks that it needs', () =>
+test('reading a range of a remote file fetches only the blocks that it needs', () =>
   withCluster('range', 1, async (cid, _holders, eve) => {
     const bytes = Buffer.concat(
       await Array.fromAsync(eve.cat(cid, { offset: 10_000_000, length: 100, signal: signal() })),
@@ -159,7 +159,7 @@ test('a range of a remote file brings only the blocks that it needs', () =>
     assert.ok('store' in status && status.store.bytes < 4 << 20)
   }))
 
-test('a deadline ends a search for what nobody has', () =>
+test('a deadline ends a search for content that no peer has', () =>
   withCluster('nobody', 1, async (_cid, _holders, eve) => {
     const nobody = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
     await assert.rejects(eve.pinAdd(nobody, { signal: AbortSignal.timeout(1_500) }), { name: 'TimeoutError' })
@@ -192,7 +192,7 @@ test('a setting that needs no restart is in force at once, and the others see it
     })
   }))
 
-test('a copy that nobody else can hold stays here, whatever is asked', async () => {
+test('a copy that no other member can hold stays here, whatever the options', async () => {
   await using peer = await open('alone')
   const bytes = Uint8Array.from({ length: 100_000 }, (_, index) => index)
   const added = peer.add(Readable.from([bytes]), { offload: true, signal: signal() })
@@ -204,7 +204,7 @@ test('a copy that nobody else can hold stays here, whatever is asked', async () 
   await assert.rejects(peer.add(Readable.from([bytes]), { pin: false, copies: 2 }), { code: 'REQUEST_INVALID' })
 })
 
-test('what is announced stays so while a pin under another codec needs it', async () => {
+test('a CID stays announced while a pin with another codec needs it', async () => {
   await using peer = await open('codecs')
   const announcing = async () => {
     const status = await peer.status()

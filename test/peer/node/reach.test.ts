@@ -1,5 +1,5 @@
-// A cluster in which two members can be reached only through others, over real sockets: they share content through a relay,
-// and a relay that is killed in the middle of a transfer costs a moment.
+// A cluster over real sockets in which two members cannot be dialed. They share content through a relay, and killing
+// the relay in the middle of a transfer causes only a short delay.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-// What is kept is announced, also what was pinned while no peer ran.
+// All pinned roots are announced, including those that were pinned while no peer was running.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CID } from 'multiformats/cid'
@@ -6,7 +6,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { seededRandom } from '../../../src/base/random.ts'
 import { announceKept } from '../../../src/peer/node/roots.ts'
 
-test('after a start all that is kept is announced, however much it is, and a stop ends that', async () => {
+test('all pinned roots are announced after a start, however many, and stopping aborts that', async () => {
   const random = seededRandom(1)
   const cids = Array.from({ length: 3_000 }, () => CID.createV1(0x55, Digest.create(0x12, random.bytes(32))))
   const pins = { list: () => cids.values().map((cid) => ({ cid, recursive: true })) as never }

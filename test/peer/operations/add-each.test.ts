@@ -1,4 +1,4 @@
-// Adding many paths, small files side by side: whoever reads the output sees the same as if it had been one after another.
+// Adding many paths. Small files are added concurrently, but the output is the same as if they were added in sequence.
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -54,7 +54,7 @@ function giving(adding: Adding, paths: string[], options: LongOptions = {}) {
   return { given, ended: all().catch((error: Error) => error.message) }
 }
 
-test('small files are added side by side, and given in their order', async () => {
+test('small files are added concurrently, and yielded in order', async () => {
   const adding = new Adding()
   const seen: (string | undefined)[] = []
   const { given, ended } = giving(adding, small, { onProgress: ({ note }) => seen.push(note) })
@@ -66,7 +66,7 @@ test('small files are added side by side, and given in their order', async () =>
   assert.deepEqual(given, small)
 })
 
-test('a folder has its turn alone', async () => {
+test('a directory is added alone', async () => {
   const adding = new Adding()
   const paths = [small[0]!, small[1]!, folder, small[2]!, small[3]!]
   const { given, ended } = giving(adding, paths)
@@ -84,7 +84,7 @@ test('a folder has its turn alone', async () => {
   assert.deepEqual(given, paths)
 })
 
-test('after a failure the rest is cancelled, and what has been added all the same is told', async () => {
+test('after a failure the rest is cancelled, and paths that were added anyway are reported', async () => {
   const adding = new Adding()
   const { given, ended } = giving(adding, [...small, folder])
   await until('they are begun', () => adding.begun.length === small.length)
@@ -96,7 +96,7 @@ test('after a failure the rest is cancelled, and what has been added all the sam
   assert.equal(adding.begun.length, small.length)
 })
 
-test('who stops it is not kept waiting', async () => {
+test('an abort takes effect at once', async () => {
   const adding = new Adding()
   const stop = new AbortController()
   const { given, ended } = giving(adding, small, { signal: stop.signal })

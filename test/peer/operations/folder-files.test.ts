@@ -1,4 +1,5 @@
-// Changing a shared folder without a shell: content goes in as a stream, what was there stays as a version, and the disk follows.
+// Changing a folder without a shell: content is streamed in, replaced files remain as versions, and the directory is
+// updated.
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -22,7 +23,7 @@ async function* pieces(...texts: string[]) {
   for (const text of texts) yield Buffer.from(text)
 }
 
-test('what is put there is on the disk, and replaces nothing for good', async () => {
+test('put writes the file to disk, and keeps the replaced one as a version', async () => {
   const put = await peer.folders.put('photos', 'summer/new/sea.txt', pieces('wa', 'ter'), { modifiedMs: 1_000 })
   assert.deepEqual([put.file, put.size], ['summer/new/sea.txt', 5])
   await peer.wait()
@@ -43,14 +44,14 @@ test('what is put there is on the disk, and replaces nothing for good', async ()
   )
 })
 
-test('who goes back to before there was anything loses nothing', async () => {
+test('restoring to a time before the first file loses nothing', async () => {
   const restore = (options?: { file?: string; output?: string }) => peer.folders.restore('photos', 1_000, options)
   for (const options of [{}, { file: 'summer/beach.txt' }, { file: 'summer' }, { output: join(directory, 'then') }])
     await assert.rejects(restore(options), { code: 'FOLDER_PATH_UNKNOWN', message: /there was nothing/ })
   assert.equal(await textAt('summer/beach.txt'), 'sand')
 })
 
-test('what came of a file that was broken off does not stay', async () => {
+test('the blocks of an interrupted put are deleted', async () => {
   async function* broken() {
     yield Buffer.alloc(3_000_000, 1)
     throw new Error('the browser was closed')
@@ -63,7 +64,7 @@ test('what came of a file that was broken off does not stay', async () => {
   assert.equal((await list()).length, 1)
 })
 
-test('names that lead elsewhere, or are taken, are refused before anything is kept', async () => {
+test('paths that escape the folder or are taken are refused before anything is stored', async () => {
   const put = (file: string) => peer.folders.put('photos', file, pieces('x'))
   for (const file of ['../out.txt', 'summer/../../out.txt', 'a\0b', 'x'.repeat(300)])
     await assert.rejects(put(file), { code: 'NAME_INVALID' }, file)
@@ -74,7 +75,7 @@ test('names that lead elsewhere, or are taken, are refused before anything is ke
   assert.deepEqual((await readdir(directory)).sort(), ['home', 'photos'])
 })
 
-test('what is deleted can be had again', async () => {
+test('deleted files can be restored', async () => {
   await peer.folders.put('photos', 'old/a', pieces('a'))
   await peer.folders.put('photos', 'old/b', pieces('b'))
   await peer.wait()
@@ -89,7 +90,7 @@ test('what is deleted can be had again', async () => {
   await assert.rejects(peer.folders.delete('photos', 'old/a'), { code: 'FOLDER_PATH_UNKNOWN' })
 })
 
-test('folders that could be shared are shown, those that are with their names', async () => {
+test('places lists the directories that could be shared, and the folder names of shared ones', async () => {
   const { folders, above } = await peer.folders.places(directory)
   assert.equal(above, cluster.directory)
   assert.deepEqual(folders, [

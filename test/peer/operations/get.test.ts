@@ -1,5 +1,5 @@
-// What `get` writes lies in people's files alone. That must cost nobody a file: not when files trade places, not when some have rotted
-// at their source, and not by fetching the same bytes again and again.
+// The content that `get` writes is stored only in the user's files. That must not lose a file when files swap paths or
+// some are corrupted at their source, nor cause the same bytes to be fetched repeatedly.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { limits } from '../../../src/core/limits.ts'
+import { fileIoLimits } from '../../../src/content/files/limits.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { until } from '../../twins/until.ts'
@@ -39,7 +39,7 @@ async function added(name: string, contents: Buffer[]): Promise<string> {
   return (await source.add(await made(name, contents), { pin: false, reference: true })).cid
 }
 
-test('files that trade places are made of each other, small and large ones', async () => {
+test('small and large files that swap paths are rebuilt from each other', async () => {
   const contents = [...contentsOf('large', 10, 3_000_000), ...contentsOf('small', 60, 500_000)]
   const output = join(directory, 'numbered')
   await peer.get(await added('first', contents), { output })
@@ -48,8 +48,8 @@ test('files that trade places are made of each other, small and large ones', asy
   for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
 })
 
-test('files that nobody has hold up no others', async () => {
-  const lost = 2 * limits.leafGroupsInFlight
+test('unavailable files do not block the others', async () => {
+  const lost = 2 * fileIoLimits.leafGroupsInFlight
   const cid = await added('rotting', contentsOf('photo', 2 * lost, 600_000))
   for (let at = 0; at < lost; at++) await rm(join(directory, 'rotting', nameOf(2 * at)))
   const output = join(directory, 'rescued')
@@ -61,14 +61,14 @@ test('files that nobody has hold up no others', async () => {
   assert.equal((await readdir(output)).length, lost)
 })
 
-test('the bytes of many equal files come twice at most', async () => {
+test('the content of many identical files is fetched at most twice', async () => {
   const output = join(directory, 'twins got')
   const got = await peer.get(await added('twins', Array(60).fill(Buffer.alloc(1_000_000, 'twin'))), { output })
   assert.ok(fetchedBytes(got) < 2_100_000, `${fetchedBytes(got)} bytes came`)
   assert.equal((await readdir(output)).length, 60)
 })
 
-test('large files that nobody has hold up no others either, and come when they are back', async () => {
+test('unavailable large files do not block the others, and are fetched once they are available', async () => {
   const contents = contentsOf('film', 12, 3_000_000)
   const cid = await added('films', contents)
   const lost = contents.slice(0, 8)
@@ -82,7 +82,7 @@ test('large files that nobody has hold up no others either, and come when they a
   for (const [at, bytes] of contents.entries()) assert.ok(bytes.equals(await readFile(join(output, nameOf(at)))))
 })
 
-test('files that were added by reference can trade places too, with a running peer and without', async () => {
+test('files that were added by reference can swap paths too, with or without a running peer', async () => {
   await using offline = await openPeer({ home: new Home(join(directory, 'offline')), online: false, doing: 'get' })
   for (const [name, each] of Object.entries({ source, offline })) {
     const contents = contentsOf(name, 80, 1_000)

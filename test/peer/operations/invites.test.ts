@@ -1,12 +1,12 @@
-// Homes that join: what a member's line and a hub's line make of a machine, and that older homes go on working.
+// Joining with an invite for a member or a hub, and the advice and errors when creating one.
 import assert from 'node:assert/strict'
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { Home } from '../../../src/peer/home/home.ts'
 import { deriveKeys } from '../../../src/network/p2p/secrets/keys.ts'
 import { decodeSecrets } from '../../../src/network/p2p/secrets/secrets.ts'
+import { Home } from '../../../src/peer/home/home.ts'
 import { invitation, placesOfInvite } from '../../../src/peer/operations/invited.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { until } from '../../twins/until.ts'
@@ -18,7 +18,7 @@ const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
 const open = (name: string, online = true) =>
   openPeer({ home: new Home(join(directory, name)), online, doing: 'start', flags })
 
-test('a hub joins by its own line, keeps the network key alone, and can only invite hubs', async () => {
+test('a hub joins with a hub invite, stores only the network key, and can only invite hubs', async () => {
   await using member = await open('member')
   const { line } = await member.invite({ hub: true })
   {
@@ -40,7 +40,7 @@ test('a hub joins by its own line, keeps the network key alone, and can only inv
   assert.equal((await hub.invite({ hub: true })).line.split('-')[0], 'potluckhub1')
 })
 
-test('a damaged key is named and not overwritten, and a line mends it', async () => {
+test('a damaged key is reported and not overwritten, and joining with an invite repairs it', async () => {
   const home = join(directory, 'damaged')
   await (await open('damaged'))[Symbol.asyncDispose]()
   await writeFile(join(home, 'cluster.key'), 'AAAA\n')
@@ -57,7 +57,7 @@ test('a damaged key is named and not overwritten, and a line mends it', async ()
   assert.equal((await joined.invite()).line.split('-')[0], 'potluck1')
 })
 
-test('who invites hears where the line cannot be used, and what to do about it', () => {
+test('an invite comes with advice if it does not work from everywhere', () => {
   const [home, public4] = ['/ip4/192.168.1.7/tcp/4111', '/ip4/203.0.113.7/tcp/4101']
   assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4101'])!, /^the invite works only on this machine/)
   assert.match(placesOfInvite(['/ip4/127.0.0.1/tcp/4111', home])!, /only in your local network.* forward TCP port 4111/)
@@ -67,7 +67,7 @@ test('who invites hears where the line cannot be used, and what to do about it',
     assert.equal(placesOfInvite([home, open]), undefined, open)
 })
 
-test('a machine that was forgotten invites nobody: they would meet none of the others', async () => {
+test('a forgotten machine cannot create invites', async () => {
   const members = { standing: 'forgotten', status: () => 'this peer was forgotten by ben' }
   const online = { host: { secrets: () => ({}) }, components: { members } }
   await assert.rejects(invitation(online as never, {}, undefined as never), /forgotten by ben/)

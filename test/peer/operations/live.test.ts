@@ -1,11 +1,12 @@
-// What whoever watches a peer hears: everything once, then what changes, and after a while away only that.
+// The events that a watcher of a peer receives: every topic once, then the changes, and after reconnecting only the
+// topics that have changed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerEvent } from '../../../src/api/events.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
-import { times } from '../../../src/core/times.ts'
-import { Live, type Looks, trafficOf } from '../../../src/peer/operations/live.ts'
+import { operationTimes } from '../../../src/peer/operations/limits.ts'
+import { Live, type TopicPollers, trafficOf } from '../../../src/peer/operations/live.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
 function world() {
@@ -21,7 +22,7 @@ function world() {
       now.looks++
       return { sentPerSecond: now.sentPerSecond, receivedPerSecond: 0 }
     },
-  } as unknown as Looks
+  } as unknown as TopicPollers
   const live = new Live({ clock, random: seededRandom(1), log: silentLog }, looks)
   const watch = (since?: string) => {
     const [heard, gone] = [[] as PeerEvent[], new AbortController()]
@@ -38,7 +39,7 @@ function world() {
   return { clock, now, watch }
 }
 
-test('each watcher hears everything once, and then changes alone', async () => {
+test('each watcher receives every topic once, and then only changes', async () => {
   const { clock, now, watch } = world()
   const one = watch()
   await clock.advance(60_000)
@@ -47,13 +48,13 @@ test('each watcher hears everything once, and then changes alone', async () => {
   await clock.settle()
   assert.equal(other.heard.length, 2)
   now.folders = 'ill'
-  await clock.advance(times.foldersLookMs)
+  await clock.advance(operationTimes.foldersPollMs)
   assert.deepEqual([one.heard.at(-1)?.topic, other.heard.length], ['folders', 3])
   assert.equal(await one.leave(), 'ended')
   assert.equal(await other.leave(), 'ended')
 })
 
-test('nobody looks while nobody watches, and who comes back hears what is another', async () => {
+test('nothing is polled without a watcher, and a returning watcher receives the changed topics', async () => {
   const { clock, now, watch } = world()
   const one = watch()
   await clock.advance(10_000)
@@ -74,7 +75,7 @@ test('nobody looks while nobody watches, and who comes back hears what is anothe
   }
 })
 
-test('traffic is the mean since the last look, and nothing after a long time', async () => {
+test('traffic is the mean since the last sample, and zero after a long gap', async () => {
   const clock = new VirtualClock()
   const totals = { bytesSent: 1_000, bytesReceived: 0 }
   const look = trafficOf(clock, () => totals)

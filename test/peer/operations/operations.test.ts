@@ -1,9 +1,9 @@
-// Whoever stops a peer is told of its end only when no operation uses the store any more, and none begins after that.
+// Stopping a peer completes only when no operation uses the store any more, and no operation starts after that.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Operations } from '../../../src/peer/operations/in-flight.ts'
 
-test('stopping cancels what runs, waits until all of it has let go, and lets nothing begin', async () => {
+test('stopping cancels the running operations, waits until they end, and refuses new ones', async () => {
   const operations = new Operations()
   await operations.run({}, async () => {})
   const ends = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]

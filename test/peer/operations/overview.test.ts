@@ -1,4 +1,4 @@
-// Looking around: what happened, as people would tell it; how full a peer was; and where something is.
+// The overview operations: the activity list, the history of disk usage, search and settings.
 import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -11,7 +11,7 @@ import type { Change } from '../../../src/folders/map/changes.ts'
 import { mergeConfig, parseSetting } from '../../../src/peer/home/config.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
-import { inFolder, type Kept, whenKept } from '../../../src/peer/operations/overview/happenings.ts'
+import { inFolder, type Kept, pinAddedEntries } from '../../../src/peer/operations/overview/happenings.ts'
 import { MachineLog } from '../../../src/peer/operations/overview/machine-log.ts'
 import { finder } from '../../../src/peer/operations/overview/search.ts'
 import { describeSettings } from '../../../src/peer/operations/overview/settings.ts'
@@ -23,7 +23,7 @@ const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const a = '12D3KooWQ1bxr3fV6PiPxhKjKQvjRoLUdZEuHZB2pnXKXDFmbVAk' as PeerId
 const b = '12D3KooWCRScMgHgEo3ojm8ovzheydpvTEqsDtq7Vby38cMHrYjt' as PeerId
 
-test('what one machine changes in a row is one entry, and a pause or another machine begins the next', () => {
+test('consecutive changes by one machine are one entry, and a pause or another machine begins the next', () => {
   const change = (path: string, atMs: number, machine = 'laptop', what: Change['what'] = 'added'): Change => ({
     ...{ path, atMs, machine, what },
     ...{ cid: undefined, sizeBytes: 1 },
@@ -47,11 +47,11 @@ test('what one machine changes in a row is one entry, and a pause or another mac
   assert.equal(texts({ isAll: false }).at(-1), 'laptop added at least 2 files in photos')
 })
 
-test('what one machine added in a row is one entry, however much it was', () => {
+test('consecutive pins by one machine are one entry, however many', () => {
   const [t, nameOf] = [1e12, (peer: PeerId) => (peer === a ? 'laptop' : 'attic')]
   const kept = (label: string | undefined, atMs: number, by = a): Kept => ({ cid: 'bafy', label, held: 2, by, atMs })
   const all = Array.from({ length: 10_000 }, (_, at) => kept(`letter ${at}`, t - at))
-  const told = whenKept([kept('old', t - hourMs), ...all, kept('film', t + 1, b), kept(undefined, 0)], nameOf)
+  const told = pinAddedEntries([kept('old', t - hourMs), ...all, kept('film', t + 1, b), kept(undefined, 0)], nameOf)
   assert.deepEqual(
     told.map(({ text }) => text),
     [
@@ -63,11 +63,11 @@ test('what one machine added in a row is one entry, however much it was', () => 
   )
 })
 
-test('a machine is away, or back, when two looks in a row say so; a restart forgets nothing', async () => {
+test('a machine is away, or back, when two checks in a row agree; the log survives a restart', async () => {
   const [clock, table] = [new VirtualClock(), new MemoryTable()]
   let log = new MachineLog(table, clock)
   const look = (liveness: Liveness, state: MemberState = 'joined') =>
-    log.look([
+    log.observe([
       { peer: a, state: 'joined', liveness: 'alive' },
       { peer: b, state, liveness },
     ])
@@ -91,7 +91,7 @@ test('a machine is away, or back, when two looks in a row say so; a restart forg
   assert.equal(table.writes, writes, 'nothing is written while nothing happens')
 })
 
-test('the last figure of each hour stays for a week, of each day for a year, in the order of time', () => {
+test('the last sample of each hour is kept for a week, and of each day for a year, in time order', () => {
   const steps = fc.array(fc.integer({ min: 1, max: 3 * dayMs }), { maxLength: 300 })
   fc.assert(
     fc.property(steps, (steps) => {
@@ -117,13 +117,13 @@ test('the last figure of each hour stays for a week, of each day for a year, in 
   )
 })
 
-test('words are found whatever their capitals and accents; no words find nothing', () => {
+test('search ignores case and accents, and an empty query finds nothing', () => {
   assert.ok(finder('cafe 2026')('2026/Café am Meer.JPG'))
   assert.ok(!finder('cafe 2025')('2026/Café am Meer.JPG'))
   assert.ok(!finder('  ')('anything'))
 })
 
-test('a peer tells what happened to folders and content, and finds both', async () => {
+test('folders and pins appear in the activity list and in search results', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-overview-'))
   after(() => rm(directory, { recursive: true, force: true }))
   await mkdir(join(directory, 'photos/Holiday'), { recursive: true })
@@ -157,7 +157,7 @@ test('a peer tells what happened to folders and content, and finds both', async 
   assert.equal(now.available, Math.min(now.free!, 100e9 - now.used))
 })
 
-test('each setting can be shown as a form, and given back as it was shown', () => {
+test('each setting can be shown in a form, and its shown value is accepted as input', () => {
   const config = mergeConfig({ zone: 'attic' }, {})
   const all = [...describeSettings(config, { capacity: 5e9 })]
   for (const { key, value, kind, choices } of all) {

@@ -1,8 +1,10 @@
-// Pins as people ask for them: what the cluster is asked for, what is refused before any work is done, and that no copy is let go of
-// that others have not confirmed.
+// Pin requests: what is passed to the cluster, what is refused before any work is done, and that no copy is released
+// until other members have proven theirs.
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import type { CID } from 'multiformats/cid'
+import { PinsError } from '../../../src/content/pins/errors.ts'
+import type { Roots } from '../../../src/content/pins/ports.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import type { Member } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
@@ -14,12 +16,10 @@ import {
   type PinningDeps,
   pinContent,
   pinStatus,
-  requireWish,
+  requireValidPinRequest,
   unpinContent,
   waitForCopies,
 } from '../../../src/peer/operations/pins.ts'
-import { PinsError } from '../../../src/content/pins/errors.ts'
-import type { Roots } from '../../../src/content/pins/ports.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { FakePins, place, pinStatus as statusOf } from '../node/fake-pins.ts'
@@ -72,7 +72,7 @@ beforeEach(() => {
   announcing.length = 0
 })
 
-test('a member asks its cluster, with all that was wished and the size', async () => {
+test('a member passes the pin request to its cluster, with all options and the size', async () => {
   const expiresMs = clock.nowMs() + 1_000
   const info = await pinContent(pinning(), cid, { copies: 2, expiresMs, offload: true }, {})
   assert.deepEqual(fakePins.asked, [{ what: 'pin', copies: 2, sizeBytes: 23, expiresMs, offload: true }])
@@ -80,30 +80,47 @@ test('a member asks its cluster, with all that was wished and the size', async (
   assert.deepEqual(copiesAdded(info), { copies: 2, held: 0 })
 })
 
-test('who is no member keeps it alone, and says no to wishes', async () => {
+test('a non-member pins locally, and refuses options that need a cluster', async () => {
   for (const standing of ['none', 'forgotten']) {
     const alone = pinning({ standing })
     const info = await pinContent(alone, cid, {}, {})
     assert.deepEqual([info.copies, info.held, info.holders, info.state, info.why], [1, 1, ['me'], 'held', undefined])
     const told = standing === 'forgotten' ? { note: 'only this machine keeps it: forgotten' } : {}
     assert.deepEqual(copiesAdded(info), told, 'whoever was shut out must not believe that others have it')
-    assert.throws(() => requireWish(alone, { copies: 1 }), { code: 'NO_MEMBER' })
+    assert.throws(() => requireValidPinRequest(alone, { copies: 1 }), { code: 'NO_MEMBER' })
   }
   assert.deepEqual(fakePins.asked, [])
   assert.deepEqual(announcing, [`+${cid}`, `+${cid}`])
-  assert.throws(() => requireWish({ ...pinning(), components: undefined }, { offload: true }), { code: 'NO_PEER' })
+  assert.throws(() => requireValidPinRequest({ ...pinning(), components: undefined }, { offload: true }), {
+    code: 'NO_PEER',
+  })
 })
 
-test('wishes that cannot be are refused before any work', () => {
+test('invalid pin requests are refused before any work', () => {
   const nowMs = clock.nowMs()
-  for (const wish of [{ copies: 0 }, { copies: 17 }, { copies: 1.5 }, { wait: 0 }, { copies: 2, wait: 3 }, { wait: 4 }])
-    assert.throws(() => requireWish(pinning(), wish), { code: 'COPIES_INVALID' }, JSON.stringify(wish))
+  for (const pinRequest of [
+    { copies: 0 },
+    { copies: 17 },
+    { copies: 1.5 },
+    { wait: 0 },
+    { copies: 2, wait: 3 },
+    { wait: 4 },
+  ])
+    assert.throws(
+      () => requireValidPinRequest(pinning(), pinRequest),
+      { code: 'COPIES_INVALID' },
+      JSON.stringify(pinRequest),
+    )
   for (const expiresMs of [nowMs, 0, Number.NaN, Number.MAX_SAFE_INTEGER])
-    assert.throws(() => requireWish(pinning(), { expiresMs }), { code: 'REQUEST_INVALID' }, String(expiresMs))
-  requireWish(pinning(), { copies: 16, wait: 16, expiresMs: nowMs + 1, offload: true })
+    assert.throws(
+      () => requireValidPinRequest(pinning(), { expiresMs }),
+      { code: 'REQUEST_INVALID' },
+      String(expiresMs),
+    )
+  requireValidPinRequest(pinning(), { copies: 16, wait: 16, expiresMs: nowMs + 1, offload: true })
 })
 
-test('more copies than members are allowed, and told', async () => {
+test('asking for more copies than there are members is allowed, with a note', async () => {
   const note = async (copies: number | undefined, others: number, offload = false) =>
     (await pinContent(pinning({ others }), cid, { copies, offload }, {})).note
   assert.equal(await note(3, 1), 'there are 2 members that can hold it; it gets a third copy when another joins')
@@ -122,7 +139,7 @@ test('more copies than members are allowed, and told', async () => {
   )
 })
 
-test('waiting is for as many as were asked for, and nothing is let go of', async () => {
+test('wait waits for the requested number of copies, and releases nothing', async () => {
   fakePins.waits = [statusOf(cid, { places: [place('b'), place('me')] })]
   const info = await waitForCopies(pinning(), cid, { wait: 2 }, {})
   assert.deepEqual(info?.holders, ['b', 'me'])
@@ -130,7 +147,7 @@ test('waiting is for as many as were asked for, and nothing is let go of', async
   assert.equal(await waitForCopies(pinning(), cid, {}, {}), undefined)
 })
 
-test('offload waits for all that are wanted of the others, and then lets go', async () => {
+test('offload waits until others hold all wanted copies, and then releases the local one', async () => {
   fakePins.waits = [statusOf(cid, { places: [place('b'), place('c')] })]
   await waitForCopies(pinning({ others: 2 }), cid, { offload: true }, {})
   assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 2 }, { what: 'let go' }], 'as many as there are others')
@@ -144,7 +161,7 @@ test('offload waits for all that are wanted of the others, and then lets go', as
   )
 })
 
-test('a copy of our own is none that lets us let go', async () => {
+test('the local copy does not count towards offloading', async () => {
   const last = statusOf(cid, { places: [place('b'), place('c')] })
   // A figure is not believed against the places.
   const fetching = statusOf(cid, { held: 2, places: [place('b'), place('c', 'fetching')] })
@@ -155,7 +172,7 @@ test('a copy of our own is none that lets us let go', async () => {
   assert.deepEqual(fakePins.asked, [...waited, { what: 'let go' }])
 })
 
-test('a copy goes only when the others prove that they have it; whoever waits is told which content it is', async () => {
+test('a copy is released only after the others prove theirs, and the progress names the content', async () => {
   fakePins.waits = [statusOf(cid, { places: [place('b'), place('c')] })]
   fakePins.lettingGo = [false]
   const notes: (string | undefined)[] = []
@@ -166,7 +183,7 @@ test('a copy goes only when the others prove that they have it; whoever waits is
   assert.equal(notes[0], `${cid}: 0 of 2 copies`)
 })
 
-test('what others cannot hold stays here, and the error says which it is', async () => {
+test('content that others cannot hold stays here, and the error names it', async () => {
   fakePins.waits = [new PinsError('COPIES_UNAVAILABLE', 'nobody has room')]
   const expected = { code: 'COPIES_UNAVAILABLE', message: new RegExp(`${cid} stays here: nobody has room`) }
   await assert.rejects(waitForCopies(pinning(), cid, { offload: true }, {}), expected)
@@ -175,7 +192,7 @@ test('what others cannot hold stays here, and the error says which it is', async
   assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 3 }])
 })
 
-test('all pins of the cluster are listed, and what is kept here alone', async () => {
+test('the list has all pins of the cluster and the local-only ones', async () => {
   const places = [place('b'), place('c', 'full', { why: 'no room' })]
   const status = statusOf(cid, { places, why: 'waiting for room', state: 'waiting', bytesToGo: 7 })
   fakePins.pins.set(String(cid), status)
@@ -188,7 +205,7 @@ test('all pins of the cluster are listed, and what is kept here alone', async ()
   assert.deepEqual(more, [])
 })
 
-test('one pin is told by the cluster, else by this peer, else not', async () => {
+test('the status of a pin comes from the cluster, else from the local store, else it fails', async () => {
   fakePins.pins.set(String(cid), statusOf(cid))
   await roots.add(other)
   assert.equal((await pinStatus(pinning(), cid, {})).copies, 3)
@@ -197,7 +214,7 @@ test('one pin is told by the cluster, else by this peer, else not', async () => 
   await assert.rejects(pinStatus(pinning(), other, {}), { code: 'NOT_PINNED' })
 })
 
-test('unpinning is of the whole cluster and of this peer', async () => {
+test('unpinning removes both cluster pins and local pins', async () => {
   fakePins.pins.set(String(cid), statusOf(cid))
   await roots.add(cid)
   assert.equal((await unpinContent(pinning(), cid, {})).copies, 0)
@@ -207,7 +224,7 @@ test('unpinning is of the whole cluster and of this peer', async () => {
   await assert.rejects(unpinContent(pinning(), cid, {}), { code: 'NOT_PINNED' })
 })
 
-test('whoever pins something that gets too few copies hears it, and why', async () => {
+test('a pin that gets too few copies has a note with the reason', async () => {
   const why = "2 members have no room for it; raise 'capacity' on some machines"
   const places = [place('b'), place('c', 'full'), place('d', 'full')]
   fakePins.foreseen = { places, held: 1, why, state: 'waiting' }

@@ -1,14 +1,14 @@
-// What a REF leads to, by way of names of both kinds, with scripted namers.
+// Resolving REFs through cluster names and IPNS names, with scripted resolvers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
+import { RecordsError } from '../../../src/content/records/errors.ts'
 import { formatIpnsName } from '../../../src/core/ipns-name.ts'
 import { limits } from '../../../src/core/limits.ts'
 import { formatRef } from '../../../src/core/ref.ts'
-import { namersOf } from '../../../src/peer/operations/names.ts'
-import { type Namers, publishable, resolveRef } from '../../../src/peer/operations/refs.ts'
-import { RecordsError } from '../../../src/content/records/errors.ts'
+import { resolversOf } from '../../../src/peer/operations/names.ts'
+import { type NameResolvers, publishable, resolveRef } from '../../../src/peer/operations/refs.ts'
 import { newPeerId } from '../../twins/dht.ts'
 
 const random = seededRandom(1)
@@ -25,10 +25,11 @@ const published = new Map<string, string>([
 const namers = {
   names: { get: async (name: string) => ({ value: names[name] ?? null }) },
   ipns: { resolve: async (peer: string) => ({ value: published.get(peer) }) },
-} as unknown as Namers
-const resolved = async (text: string, known: Namers | undefined = namers) => formatRef(await resolveRef(text, known))
+} as unknown as NameResolvers
+const resolved = async (text: string, known: NameResolvers | undefined = namers) =>
+  formatRef(await resolveRef(text, known))
 
-test('IPNS names lead to content, with what comes after them, through other names', async () => {
+test('IPNS names resolve through other names, and keep the path that follows them', async () => {
   assert.equal(await resolved(`/ipns/${anna}`), `${cid}/docs`)
   assert.equal(await resolved(`ipns://${formatIpnsName(anna)}/a/b`), `${cid}/docs/a/b`)
   assert.equal(await resolved(`/ipns/${ben}/x`), `${cid}/docs/more/x`)
@@ -36,7 +37,7 @@ test('IPNS names lead to content, with what comes after them, through other name
   assert.equal(await resolved(`/ipfs/${cid}/y`), `${cid}/y`)
 })
 
-test('circles end, and what a stranger says is no name of ours', async () => {
+test('cycles fail, and the value of an IPNS record is never resolved as a cluster name', async () => {
   await assert.rejects(resolved(`/ipns/${peers[3]}`), { code: 'REF_NOT_FOUND', message: /perhaps in a circle/ })
   await assert.rejects(resolved(`/ipns/${eve}`), { code: 'REF_NOT_FOUND', message: /leads to 'secret'/ })
   await assert.rejects(resolved('broken'), { code: 'REF_NOT_FOUND', message: /holds text that is not a CID/ })
@@ -44,10 +45,10 @@ test('circles end, and what a stranger says is no name of ours', async () => {
   await assert.rejects(resolved('/ipns/example.org'), { code: 'REF_INVALID' })
 })
 
-test('what a list calls content leads there, unless it may be several things', async () => {
+test('a pin label resolves to its content, unless it is ambiguous', async () => {
   const pins = { 'my photos (2024)': [{ cid }], film: [{ cid, since: '2026-05-03T10:00:00Z' }, { cid: 'bafkqaaa' }] }
-  const called = async (label: string) => pins[label as keyof typeof pins] ?? []
-  const known = { ...namers, called }
+  const pinsLabeled = async (label: string) => pins[label as keyof typeof pins] ?? []
+  const known = { ...namers, pinsLabeled }
   assert.equal(await resolved('my photos (2024)/beach.jpg', known), `${cid}/beach.jpg`)
   assert.equal(await resolved('secret', known), cid)
   await assert.rejects(resolved('film', known), {
@@ -57,16 +58,16 @@ test('what a list calls content leads there, unless it may be several things', a
   await assert.rejects(resolved('no such thing', known), { code: 'REF_NOT_FOUND' })
 })
 
-test('an IPNS name is published as it is, other names as what they are now, and none as itself', async () => {
+test('an IPNS name is published unresolved, other names are resolved first, and no name may point at itself', async () => {
   assert.equal(await publishable(`ipns://${ben}/x`, namers, anna), `/ipns/${formatIpnsName(ben)}/x`)
   assert.equal(await publishable('secret/y', namers, anna), `/ipfs/${cid}/y`)
   assert.equal(await publishable(cid, namers, anna), `/ipfs/${cid}`)
   await assert.rejects(publishable(`/ipns/${anna}/x`, namers, anna), { code: 'REQUEST_INVALID' })
 })
 
-test('a machine that was forgotten while it ran is told that, and not that nobody answers for folders', async () => {
+test('a machine that was forgotten while running reports that, instead of an unanswered folder lookup', async () => {
   const members = { standing: 'forgotten', status: () => 'this peer was forgotten' }
-  const namers = namersOf({ members } as never, { picture: () => Promise.reject(new Error('nobody answers')) })
+  const namers = resolversOf({ members } as never, { picture: () => Promise.reject(new Error('nobody answers')) })
   await assert.rejects(resolveRef('team/handbook', namers), /was forgotten/)
 })
 
@@ -84,14 +85,14 @@ test('a minority under a strict policy resolves paths in folders, but no unconfi
   const code = 'QUORUM_UNAVAILABLE'
   const minority = {
     folder: async (name: string) => (name === 'team' ? cid : undefined),
-    called: async () => [{ cid }],
+    pinsLabeled: async () => [{ cid }],
     names: {
       async get(name: string, { r }: { r?: string }) {
         if (r !== 'one') throw new RecordsError(code, 'no majority')
         return { value: names[name] ?? null }
       },
     },
-  } as unknown as Namers
+  } as unknown as NameResolvers
   assert.equal(await resolved('team/a/b', minority), `${cid}/a/b`)
   for (const text of ['team/book/page', 'secret', 'unknown']) await assert.rejects(resolved(text, minority), { code })
 })

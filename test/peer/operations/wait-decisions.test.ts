@@ -15,7 +15,7 @@ const observation = fc.record({
   everyMs: fc.constantFrom(0, 1_000, 5_000, 60_000),
 })
 
-test('work is done only without reasons, and blocked only when each has outlasted its patience unchanged', () => {
+test('work is done only without reasons, and blocked only when each has stayed unchanged past its time limit', () => {
   fc.assert(
     fc.property(fc.array(observation), (observations) => {
       const history = []
@@ -63,7 +63,7 @@ test('every kind of reason has a sentence, also without its details', () => {
   for (const kind of Object.keys(patienceMs)) assert.doesNotMatch(reasonText({ kind }), /undefined|NaN|^$/)
 })
 
-test('a disk says whether its writes go on, are refused or cannot even be listed', async (context) => {
+test('a disk reports whether its writes are in progress, are refused or cannot even be listed', async (context) => {
   const world = await started(context)
   const kinds = () => diskReasons(world.disk.status(), 'docs').map(({ kind }) => kind)
   await world.rest()

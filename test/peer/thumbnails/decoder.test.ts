@@ -58,7 +58,7 @@ test('every listed format is recognized and decoded', async () => {
   assert.match(thumbnailCheck(await decoder.support()).message, /made of JPEG, .*; HEIC pictures are shown as icons/)
 })
 
-test('a bad picture fails with its reason, and costs only itself', async () => {
+test('a bad picture fails with its reason, and does not affect other pictures', async () => {
   await using decoder = new Decoder({ clock })
   const good = await photo(1)
   const bad = [
@@ -119,8 +119,8 @@ test('doctor says why there are no thumbnails', async () => {
 })
 
 test('a program waits for its thumbnail, and not for an idle process', async () => {
-  const urlOf = (path: string) => JSON.stringify(import.meta.resolve(`../../src/${path}.ts`))
-  const program = `import { Decoder } from ${urlOf('operations/thumbnails/decoder')}
+  const urlOf = (path: string) => JSON.stringify(import.meta.resolve(`../../../src/${path}.ts`))
+  const program = `import { Decoder } from ${urlOf('peer/thumbnails/decoder')}
     import { systemClock } from ${urlOf('base/clock')}
     const script = ${JSON.stringify(join(import.meta.dirname, 'stand-in-process.js'))}
     const never = { ...systemClock, timer: () => () => {} }

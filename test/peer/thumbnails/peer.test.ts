@@ -9,8 +9,8 @@ import { after, test } from 'node:test'
 import sharp from 'sharp'
 import { systemClock as clock } from '../../../src/base/clock.ts'
 import { Block } from '../../../src/core/block.ts'
-import { Home } from '../../../src/peer/home/home.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
+import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { Decoder } from '../../../src/peer/thumbnails/decoder.ts'
 import { ThumbnailFailure } from '../../../src/peer/thumbnails/failure.ts'
@@ -95,7 +95,7 @@ test('failures are remembered, and a crash only for a while', async () => {
   assert.equal(decoded, 2)
 })
 
-test('thumbnails of a private folder never reach the disk, nor whoever knows only the CID', async (t) => {
+test('thumbnails of a private folder are never written to disk, nor served by CID alone', async (t) => {
   await peer.folders.create('diary', { private: true })
   const picture = await pictureOf(5)
   await put('diary', 'secret.jpg', picture)

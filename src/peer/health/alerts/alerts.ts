@@ -19,7 +19,7 @@ import { kind, refuseStored, words } from '../problems/formats.ts'
 import { alertLimits, problemLimits, soon } from '../problems/limits.ts'
 import { forOutside, type Problem } from '../problems/problem.ts'
 import { StoredRow } from '../problems/stored.ts'
-import { ill } from '../safety.ts'
+import { failedCheck } from '../safety.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { type Incident, nextStep } from './incidents.ts'
 import { Outbox } from './outbox.ts'
@@ -41,13 +41,13 @@ const state = row('alerts', {
   incidents: list('incidents', row('incident', { id: words, isOpen: flag, repeats: count('count'), alert }), anyLength),
   url: list('alerts', alert, anyLength),
   desktop: list('alerts', alert, anyLength),
-  /** A hash of the URL that has been told of the open incidents. */
+  /** A hash of the URL to which the open incidents have been sent. */
   target: text('hash', 64),
 })
 type State = TypeOf<typeof state>
 const states = message(state, { refuse: refuseStored })
 
-/** These are listed only after they have lasted. */
+/** Problems of these kinds are listed only after a delay of their own, so their alerts are sent at once. */
 const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', 'lost']
 
 export class Alerts {
@@ -77,12 +77,12 @@ export class Alerts {
     this.workers = [this.#url, this.#desktop, this.#heartbeat]
   }
 
-  /** The settings may have changed. */
+  /** Called when the settings may have changed. */
   wake(): void {
     this.#heartbeat.wake()
   }
 
-  /** Returns the time after which it must be called again. */
+  /** Queues alerts for problems that have begun or ended. Returns the delay after which it must be called again. */
   async update(
     problems: readonly Problem[],
     { isComplete, self }: { isComplete: boolean; self: PeerId | undefined },
@@ -110,7 +110,7 @@ export class Alerts {
     return nextMs - clock.monotonicMs()
   }
 
-  /** For events that have no end. Their text names the machine. */
+  /** Sends alerts for one-time events, which are never resolved. Their text already names the machine. */
   async announce(events: readonly Problem[]): Promise<void> {
     this.#retarget()
     for (const event of events) this.#send(this.#beginning(event, undefined))
@@ -133,7 +133,9 @@ export class Alerts {
   checks(): CheckResult[] {
     const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
     return Object.entries(failures).flatMap(([key, why]) =>
-      why ? ill('alerts', `${key} fails: ${why}`, `check 'potluck config ${key}'; 'potluck alerts test' tries it`) : [],
+      why
+        ? failedCheck('alerts', `${key} fails: ${why}`, `check 'potluck config ${key}'; 'potluck alerts test' tries it`)
+        : [],
     )
   }
 
@@ -165,7 +167,7 @@ export class Alerts {
       return { channels }
     })
 
-  /** Events about kits have no end, and count for as long as `status` shows them. */
+  /** Whether an alert is still relevant. Kit events are never resolved, and stay relevant while `status` shows them. */
   #isCurrent({ event, id, kind, at }: Alert): boolean {
     const isNews = kind === 'kit' && this.#deps.clock.nowMs() - Date.parse(at) < problemLimits.noticeMs
     return event === 'begin' && (isNews || this.#open().some((open) => open.id === id))
@@ -175,7 +177,7 @@ export class Alerts {
     return [...this.#incidents.values()].flatMap((one) => (isOpen(one) && one.alert) || [])
   }
 
-  /** A URL that is set while a problem lasts is told of it. True if the URL has changed. */
+  /** If `alerts.url` has changed, queues the open incidents for the new URL and returns true. */
   #retarget(): boolean {
     const url = this.#deps.config()['alerts.url']
     const target = url && Buffer.from(sha256(Buffer.from(url))).toString('hex')

@@ -9,7 +9,7 @@ import { alertLimits } from '../problems/limits.ts'
 import { networks } from './networks.ts'
 import { escapeMarkup, type Request, requestOf } from './requests.ts'
 
-/** `POTLUCK_DESKTOP=off` keeps notifications from the desktop of whoever runs tests or the demo. */
+/** `POTLUCK_DESKTOP=off` disables desktop notifications, for tests and the demo. */
 export function realAlertPorts({ hasDesktop }: { hasDesktop: boolean }): AlertPorts {
   return {
     post: (url, alert, { format, signal }) => send(url, requestOf(alert, format), signal),
@@ -55,7 +55,11 @@ const balloon = [
   '$icon.Dispose()',
 ].join('; ')
 
-/** Pure. */
+/** Truncates with an ellipsis. Windows would truncate the text of a balloon silently. */
+const shortened = (text: string, lengthMax: number): string =>
+  text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 1).toWellFormed()}…`
+
+/** The command that shows a desktop notification on the given system. Pure. */
 export function notifierOf(
   system: NodeJS.Platform,
   alert: Pick<Alert, 'event' | 'title' | 'message'>,
@@ -63,7 +67,7 @@ export function notifierOf(
   const [title = '', message = ''] = [alert.title, alert.message].map((text) => text.replace(/\p{Cc}/gu, ' '))
   if (system === 'win32') {
     const program = windowsProgram('WindowsPowerShell\\v1.0\\powershell')
-    const env = { POTLUCK_TITLE: title, POTLUCK_MESSAGE: message }
+    const env = { POTLUCK_TITLE: shortened(title, 63), POTLUCK_MESSAGE: shortened(message, 255) }
     return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloon], env }
   }
   if (system === 'darwin') {
@@ -83,7 +87,7 @@ export function notifierOf(
 function notify(alert: Alert, signal: AbortSignal | undefined): Promise<Delivered> {
   const { program, args, env } = notifierOf(platform.name, alert)
   const hasScreen = platform.name !== 'linux' || Boolean(process.env.DISPLAY || process.env.WAYLAND_DISPLAY)
-  // A system service is not told where the bus of its user's desktop is.
+  // A system service lacks the variable that locates its user's D-Bus session.
   const session = !hasScreen && { XDG_RUNTIME_DIR: `/run/user/${process.getuid?.()}` }
   return new Promise((resolve, reject) => {
     execFile(

@@ -1,9 +1,9 @@
-// Decides when a problem is announced and when it is called resolved. Pure. Each happens once, after the problem has held still;
-// one that keeps returning must stay away longer each time.
+// Decides when a problem is announced and when it is reported as resolved. Each happens once, after the state has been
+// stable for a while. A recurring problem must stay absent longer each time to count as resolved. Pure.
 import { alertLimits } from '../problems/limits.ts'
 
 export interface Incident {
-  /** `pending`: not announced yet. `clearing`: announced, and out of the list. `closed`: remembered in case it returns. */
+  /** `pending`: not announced yet. `clearing`: announced, but no longer listed. `closed`: kept in case it recurs. */
   state: 'pending' | 'open' | 'clearing' | 'closed'
   /** Monotonic time at which it entered that state. */
   sinceMs: number
@@ -14,7 +14,7 @@ export interface Incident {
 export interface Moment {
   nowMs: number
   holdMs: number
-  /** False while a problem may be missing from the list only because it has not been looked for. */
+  /** False while a problem may be missing from the list only because its check has not run yet. */
   isComplete: boolean
 }
 
@@ -22,11 +22,11 @@ export interface Step {
   /** Undefined: forget it. */
   incident: Incident | undefined
   event?: 'begin' | 'end'
-  /** When to ask again, if no change of the list comes first. */
+  /** When to call `nextStep` again, unless the list of problems changes first. */
   dueMs?: number
 }
 
-/** `hasWaited`: the problem is listed only after it has lasted, so it is announced at once. */
+/** `hasWaited`: the problem was listed only after a delay of its own, so it is announced at once. */
 export function nextStep(
   before: Incident | undefined,
   listed: { hasWaited: boolean } | undefined,

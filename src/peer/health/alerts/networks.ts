@@ -1,5 +1,5 @@
-// The networks that this machine is in, by which a laptop tells home from elsewhere. Many networks use the same addresses, so on
-// Linux the router is identified too.
+// Lists the networks that this machine is connected to, so that a laptop can recognize its home network. Many networks
+// use the same addresses, so on Linux the router's hardware address is included.
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { platform } from '../../../base/platform.ts'
@@ -27,7 +27,7 @@ export function routersIn(routes: string, neighbors: string): Map<string, string
     if (destination !== '00000000') continue
     const address = Buffer.from(gateway, 'hex').reverse().join('.')
     const [, , flags, hardware] = rowsOf(neighbors).find((row) => row[0] === address && row[5] === name) ?? []
-    // Without flags the gateway has not answered.
+    // An ARP entry without flags is incomplete: the gateway has not answered.
     if (hardware && flags !== '0x0') routers.set(name!, hardware)
   }
   return routers

@@ -1,4 +1,4 @@
-// The alerts that wait for one channel. They go out in order, and each is retried a limited number of times.
+// The queue of alerts for one channel, the URL or the desktop. They are sent in order, with a limited number of retries.
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -12,7 +12,7 @@ interface OutboxDeps {
   clock: Clock
   log: Log
   send: (alert: Alert, signal: AbortSignal) => Promise<unknown>
-  /** Whether it is still worth waiting for somebody to see it. */
+  /** Whether an alert that nobody has seen is still worth showing again. */
   isCurrent: (alert: Alert) => boolean
   save: () => Promise<void>
 }
@@ -42,7 +42,7 @@ export class Outbox extends WakeableWorker {
     this.waiting = [...this.waiting, alert].slice(-this.#limits.waitingMax)
   }
 
-  /** The channel has another target, or none. */
+  /** Replaces the queue after the channel's destination was changed or removed. */
   reset(waiting: Alert[]): void {
     this.waiting = waiting
     this.failure = undefined

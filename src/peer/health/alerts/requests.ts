@@ -29,7 +29,7 @@ export function formatOfUrl(url: string): AlertFormat {
 const documents: Record<Exclude<AlertFormat, 'ntfy'>, (alert: Alert) => object> = {
   json: (alert) => alert,
   slack: ({ message }) => ({ text: escapeMarkup(cut(message, chatBytesMax)), mrkdwn: false, unfurl_links: false }),
-  // It replaces Slack's <!channel> and <@user> before it reads the Markdown.
+  // Mattermost expands Slack's <!channel> and <@user> before it parses Markdown, so a code span is not enough.
   mattermost: ({ message }) => ({ text: codeSpan(message.replace(/[<@]/g, '$&\u200b')) }),
   discord: ({ message }) => ({ content: codeSpan(message), allowed_mentions: { parse: [] } }),
   gotify: ({ event, title, message }) => ({ title, message, priority: event === 'begin' ? 8 : 4 }),
@@ -56,7 +56,7 @@ export function escapeMarkup(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
 }
 
-/** Markdown in which nothing has a meaning. */
+/** Wraps text in a Markdown code span, so that none of it is interpreted. */
 function codeSpan(text: string): string {
   return `\`${cut(text.replaceAll('`', "'").replace(/\p{Cc}/gu, ' '), chatBytesMax)}\``
 }

@@ -2,7 +2,7 @@
 import type { CheckResult } from '../../../api/peer.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { readCertificate, type TlsSettings } from '../../home/certificate.ts'
-import { ill, well } from '../safety.ts'
+import { failedCheck, passedCheck } from '../safety.ts'
 
 /** Automatic renewal happens when about a third of the validity is left, so with a tenth left it has failed. */
 const latePart = 0.1
@@ -13,7 +13,7 @@ export async function certificateCheck(settings: TlsSettings, nowMs: number): Pr
     const { x509 } = (await readCertificate(settings)) ?? {}
     return x509 && validityCheck(x509.validFromDate, x509.validToDate, nowMs)
   } catch (error) {
-    return ill('certificate', sentenceOf(error), "correct the files, or their paths with 'potluck config'")
+    return failedCheck('certificate', sentenceOf(error), "correct the files, or their paths with 'potluck config'")
   }
 }
 
@@ -21,10 +21,10 @@ function validityCheck(from: Date, to: Date, nowMs: number): CheckResult {
   const on = (date: Date): string => date.toISOString().slice(0, 10)
   const leftMs = to.getTime() - nowMs
   if (nowMs < from.getTime())
-    return ill('certificate', `tls.cert is not valid before ${on(from)}`, 'check the clock of this machine')
+    return failedCheck('certificate', `tls.cert is not valid before ${on(from)}`, 'check the clock of this machine')
   if (leftMs > (to.getTime() - from.getTime()) * latePart)
-    return well('certificate', `tls.cert is valid until ${on(to)}`)
-  return ill(
+    return passedCheck('certificate', `tls.cert is valid until ${on(to)}`)
+  return failedCheck(
     'certificate',
     `tls.cert ${leftMs < 0 ? 'expired' : 'expires'} on ${on(to)}`,
     'renew it; a running peer uses the new files within a minute',

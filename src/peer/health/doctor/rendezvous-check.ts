@@ -1,5 +1,5 @@
-// What `doctor` says about the rendezvous: whether it works, and which of the cases that it cannot solve applies. Pure.
-// While it is off, it says something only if another member needs it.
+// The `doctor` check of the rendezvous: whether it works, and if not, why. Pure. While the rendezvous is off, the check
+// reports something only if an unconnected member uses it.
 import type { CheckResult } from '../../../api/peer.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous, nodesIn } from '../../../core/rendezvous.ts'
@@ -7,23 +7,23 @@ import { isAddress } from '../../../network/p2p/addresses.ts'
 import { rendezvousLimits } from '../../../network/p2p/rendezvous/limits.ts'
 import type { RendezvousStatus } from '../../../network/p2p/rendezvous/transport.ts'
 import { worksElsewhere } from '../../../network/p2p/secrets/invite-addresses.ts'
-import { ill, well } from '../safety.ts'
+import { failedCheck, passedCheck } from '../safety.ts'
 
 export interface RendezvousFacts {
   status: RendezvousStatus
   setting: string
-  /** Those of this machine. */
+  /** This machine's own addresses. */
   addresses: readonly string[]
   /** Whether any peer is connected. */
   hasConnections: boolean
-  /** It is no surprise that nobody answers, as on a laptop that travels. */
+  /** This machine is expected to reach nobody, like a laptop that travels. */
   isOffline: boolean
   /** The members without a connection to this machine. */
   unconnected: readonly {
     peer: PeerId
     name: string
     addresses: readonly string[]
-    /** Other members reach it, or it is in another zone: it is more than a laptop that sleeps in this house. */
+    /** Other members reach it, or it is in another zone, so it is not merely a laptop asleep in this house. */
     isElsewhere: boolean
   }[]
 }
@@ -33,11 +33,12 @@ const openPort = "forward TCP port 4101 to one member and run 'potluck config an
 
 export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined {
   const { status, setting, unconnected } = facts
-  if (status.state === 'unavailable') return ill(check, status.why, `${openPort}; then 'potluck config rendezvous off'`)
-  if (status.state === 'starting') return well(check, 'the rendezvous is starting')
+  if (status.state === 'unavailable')
+    return failedCheck(check, status.why, `${openPort}; then 'potluck config rendezvous off'`)
+  if (status.state === 'starting') return passedCheck(check, 'the rendezvous is starting')
   if (status.state === 'blocked') {
     const cause = facts.hasConnections ? 'this network blocks UDP' : 'this machine is offline or its network blocks UDP'
-    const blocked = ill(
+    const blocked = failedCheck(
       check,
       `no node of the rendezvous answers: ${cause}, or the bootstrap nodes (${setting}) are down`,
       `allow outgoing UDP, or ${openPort}`,
@@ -47,13 +48,13 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
   if (status.state !== 'ready') return whileOff(facts)
   const stuck = unconnected.filter(({ peer }) => status.uncrossable.includes(peer)).map(({ name }) => name)
   if (stuck.length > 0 || (status.uncrossable.length > 0 && !facts.hasConnections))
-    return ill(
+    return failedCheck(
       check,
       `this machine and ${stuck.join(', ') || 'the one that invited it'} both seem to be behind symmetric NATs, which the rendezvous cannot cross`,
       openPort,
     )
   if (status.lacksNodes)
-    return ill(
+    return failedCheck(
       check,
       `fewer than ${rendezvousLimits.nodesMin} nodes of the rendezvous answer, which is too few to cross a NAT`,
       'start more nodes in that DHT',
@@ -62,7 +63,7 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     ({ addresses, isElsewhere }) => isElsewhere && !addresses.filter(isAddress).some(worksElsewhere),
   )
   if (unknown.length > 0)
-    return ill(
+    return failedCheck(
       check,
       `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address that leads there`,
       `run 'potluck config rendezvous ${setting}' there, and then once 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
@@ -70,15 +71,15 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
   const limit = status.isSymmetric
     ? '; it is behind a symmetric NAT, so it cannot reach members behind another one'
     : ''
-  return well(check, `this machine is at the rendezvous (${setting})${limit}`)
+  return passedCheck(check, `this machine is at the rendezvous (${setting})${limit}`)
 }
 
 function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | undefined {
-  if (setting !== 'off') return well(check, 'the rendezvous is not used in the open network')
+  if (setting !== 'off') return passedCheck(check, 'the rendezvous is not used in the open network')
   const waiting = unconnected.filter(({ addresses, isElsewhere }) => isElsewhere && nodesIn(addresses) !== undefined)
   const [first] = waiting
   if (!first) return undefined
-  return ill(
+  return failedCheck(
     check,
     `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}, and has the rendezvous off, which is used there`,
     `turn it on with 'potluck config rendezvous ${nodesIn(first.addresses)}'; 'potluck config rendezvous' says what third parties learn`,

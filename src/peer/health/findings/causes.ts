@@ -1,13 +1,13 @@
-// The causes of findings, the most urgent first, and the details that each has. To add one, give it a row here, find it in list.ts,
-// word it in sentences.ts and remedies.ts, and say in views.ts what it means for `wait` and `risk`.
+// The causes of findings, the most urgent first, and the details that each has. A new cause needs an entry in `causes`,
+// detection in list.ts, texts in sentences.ts and remedies.ts, and its meaning for `wait` and `risk` in views.ts.
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { MountInfo } from '../../../api/mounts.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'
 import type { LostFiles } from '../../../api/pins.ts'
+import type { Doubt } from '../../../content/pins/messages.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { LocalChange } from '../../../folders/types.ts'
-import type { Doubt } from '../../../content/pins/messages.ts'
 import type { EndedKey } from '../../access-keys/record.ts'
 import type { FolderCopies } from './folder-copies.ts'
 
@@ -68,7 +68,7 @@ export type CopiesCause =
   | 'copying'
   | 'awaited'
 
-/** Files on a disk that are not in the folder. `paths` may be only the first of them. */
+/** Files on a disk that are not in the folder. `paths` may list only the first few. */
 export interface UnsharedFiles {
   folder: string
   files: number
@@ -113,7 +113,7 @@ type Details = Record<CopiesCause, { folder: string; copies: FolderCopies }> &
 
 interface Common {
   folder?: string | undefined
-  /** It only waits for a machine to wake or to reconnect. */
+  /** The finding will end when a machine wakes or reconnects, so it counts as pending. */
   isExcused?: boolean
 }
 

@@ -1,15 +1,16 @@
-// How the copies of one open folder stand, from the verdict of the safety model and what its disk reports.
+// Classifies the copies of one open folder, from the verdict of the safety model and the status of its directory.
 // list.ts turns that into findings.
 import type { LostFiles, Replication } from '../../../api/pins.ts'
 import type { DiskStatus } from '../../../folders/types.ts'
 
 export interface FolderCopies {
   name: string
-  /** Proven copies of its least-replicated block; a machine that sleeps has what it had proven. */
+  /** Proven copies of its least-replicated block. A sleeping machine counts with the copies that it last proved. */
   copies: number
   /**
-   * `awaited`: what is new has one copy, until a machine is back that has the folder open. `alone`: nobody is expected to make a second.
-   * `blocked`: members are full, failing or silent. `lost`: some files cannot be had. `unknown`: no machine that is here reports on its copies.
+   * `awaited`: new content has one copy until a machine that has the folder open returns. `alone`: no machine is
+   * expected to make a second copy. `blocked`: members are full, failing or unresponsive. `lost`: some files cannot be
+   * read. `unknown`: no online machine reports on the folder's copies.
    */
   is: 'safe' | 'copying' | 'awaited' | 'alone' | 'blocked' | 'lost' | 'unknown'
   why?: string | undefined
@@ -18,18 +19,18 @@ export interface FolderCopies {
   /** Another machine has made it private, and this one cannot share its changes before it has the keys. */
   awaitsKeys?: boolean
   lost?: LostFiles | undefined
-  /** Earlier versions that no machine that is here has. */
+  /** The number of earlier versions that no online machine has. */
   lostVersions?: number | undefined
   /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
   isSparse?: boolean
   hasDirectory?: boolean
   /** It is plain, and all other machines with space are storage machines. */
   hasOnlyStorage?: boolean
-  /** What does not get from this disk into the folder has no copies at all. */
+  /** The status of the folder's directory. Files there that have not been added to the folder have no copies. */
   disk?: Pick<DiskStatus, 'state' | 'why' | 'failure' | 'problems' | 'pending' | 'localChanges' | 'held'>
 }
 
-/** Pure. `isExpected`: a machine that has the folder open is away, and not for long yet. */
+/** Pure. `isExpected`: a machine that has the folder open went offline recently, and is expected to return. */
 export function copiesOfFolder(
   name: string,
   replication: Replication,

@@ -1,5 +1,6 @@
-// The one list of findings: what would not come back after which loss, and why. It has no sentences of its own. Pure.
-// The first finding is the verdict of `status`, problems/content.ts reports those that last, and views.ts serves `wait` and `risk`.
+// Computes all findings: which content would not survive which loss, and why. Pure; sentences.ts has the texts. The
+// first finding that is not a note is the verdict of `status`. problems/content.ts turns lasting findings into problems,
+// and views.ts translates them for `wait` and `risk`.
 import type { LostFiles } from '../../../api/pins.ts'
 import { isTemporary } from '../off-site.ts'
 import type { SafetyFacts } from '../safety.ts'
@@ -9,7 +10,9 @@ import { diskFindings, mountFindings, unopenedFindings } from './unshared.ts'
 
 const order = Object.keys(causes) as Cause[]
 
-/** A finding that is milder than its cause usually is stands among those of its level. */
+/**
+ * The sort position. A finding with a milder level than is usual for its cause sorts with the findings of that level.
+ */
 function rankOf(finding: Finding): number {
   const level = levelOf(finding)
   if (level === causes[finding.cause][0]) return order.indexOf(finding.cause)
@@ -28,7 +31,7 @@ export function findingsOf(facts: SafetyFacts): Finding[] {
   return all.sort((a, b) => rankOf(a) - rankOf(b))
 }
 
-/** True if a machine that may have the files is merely asleep, and no other is missing. */
+/** True if some absent machines may have the files, and all of those are sleepers that are merely asleep. */
 export function isOnSleepers({ away }: LostFiles, { sleepers = [] }: SafetyFacts): boolean {
   return away.length > 0 && away.every((peer) => sleepers.includes(peer))
 }
@@ -36,7 +39,7 @@ export function isOnSleepers({ away }: LostFiles, { sleepers = [] }: SafetyFacts
 function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting }: SafetyFacts): Generator<Finding> {
   if (exclusion) yield { cause: 'excluded', trouble: exclusion }
   if (hasMetNobody) yield { cause: 'unmet' }
-  // Other members know what they keep, so their evidence decides.
+  // A lost catalog is reported only on a lone machine. Otherwise the other members' evidence of their copies decides.
   if (hasLostCatalog && machines < 2) yield { cause: 'catalog' }
   if (waiting?.doubt) yield { cause: 'doubt', doubt: waiting.doubt, unreached: waiting.unreached }
 }
@@ -106,7 +109,7 @@ function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts):
   return areOnlySleepersAway === true && pinsIn(harmless) >= pins && !folders.some(({ is }) => is === 'blocked')
 }
 
-/** Enough copies are not safe while they are all in one house and the cluster has another. */
+/** Findings for content whose copies are all in one zone although the cluster has another. */
 function* ofSites({ offSite }: SafetyFacts): Generator<Finding> {
   for (const lack of offSite?.missing ?? [])
     if (!lack.accepted) yield { cause: isTemporary(lack) ? 'offSitePending' : 'offSite', folder: lack.folder, lack }

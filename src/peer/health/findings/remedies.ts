@@ -127,7 +127,10 @@ function forLost(
     : { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
 }
 
-/** A machine that has a whole folder open holds a copy whatever its capacity, and a lean one never does. */
+/**
+ * Advice for a folder with at most one copy. A machine that has a whole folder open holds a copy whatever its capacity,
+ * unless the folder is lean there.
+ */
 function forSingle(
   { cause, folder, copies }: Finding<'sparse' | 'onlyMachine' | 'single'>,
   facts: SafetyFacts,

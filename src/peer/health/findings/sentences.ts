@@ -1,9 +1,9 @@
 // What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of their kind.
 // remedies.ts has the advice. Pure.
 import type { LostFiles } from '../../../api/pins.ts'
-import { counted } from '../../../core/units.ts'
 import type { Doubt } from '../../../content/pins/messages.ts'
 import type { Shortage } from '../../../content/pins/ports.ts'
+import { counted } from '../../../core/units.ts'
 import { endings } from '../../access-keys/record.ts'
 import { stagedIn } from '../../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
@@ -116,7 +116,7 @@ export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context:
   return sentences[finding.cause](finding, context)
 }
 
-/** For a list without any finding but notes. */
+/** The verdict's text when there are no findings other than notes. */
 export function safeText(facts: SafetyFacts): string {
   const { folders, machines, replicas, waiting } = facts
   // An empty folder has no blocks to copy.
@@ -148,7 +148,7 @@ type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
 const lostPlace = ({ loss, reader }: KeyFinding): string =>
   loss === 'zone' ? 'this house' : (reader?.name ?? 'this machine')
 
-/** All that the same loss would make unreadable: `docs, photos and 2 other private folders`. */
+/** Names all folders that the same loss would make unreadable: `docs, photos and 2 other private folders`. */
 function keylessFolders(finding: KeyFinding, context: Context): string {
   const all = alike(finding, context).filter((one) => finding.loss === 'zone' || lostPlace(one) === lostPlace(finding))
   const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)
@@ -178,7 +178,7 @@ function afterAwaited({ findings }: Context): string {
   return names.length > 0 ? `${newIn(names)} is on this machine alone, and ` : ''
 }
 
-/** The folders that are open here may not be all that is in danger. */
+/** A suffix that counts the pins, and the folders not open here, that also have only one copy. */
 function othersAlone({ facts: { waiting }, findings }: Context): string {
   const count = findings.length > 0 && pinsIn(waiting?.reasons.filter(({ copies }) => copies === 1) ?? [])
   return count ? `; ${counted(count, 'other folder or pin has', 'other folders or pins have')} only one copy too` : ''

@@ -1,5 +1,5 @@
-// The findings about what has not got from a disk or a mount into its folder, and so has no copy at all. They need no other machine,
-// so `wait` and the monitor can ask for them as often as they like. Pure.
+// The findings about files in a directory or mount that have not been added to their folder, and so have no copy. They
+// need no other machine, so `wait` and the monitor can compute them often. Pure.
 import type { MountInfo } from '../../../api/mounts.ts'
 import { leavesFileBehind } from '../../../folders/disk/reports.ts'
 import type { Finding } from './causes.ts'
@@ -9,7 +9,7 @@ export function unopenedFindings(folders: readonly { name: string; why: string }
   return folders.map(({ name, why }) => ({ cause: 'unopened', folder: name, why }))
 }
 
-/** A change that cannot be counted is assumed to exist. */
+/** A mount whose number of staged changes is unknown is assumed to have some. */
 export function mountFindings(mounts: readonly MountInfo[]): Finding[] {
   return mounts.flatMap((mount): Finding[] => {
     const { name: folder, staged, stagedWhy, localIn, stranded } = mount

@@ -1,5 +1,5 @@
-// Whether all is safe, in one sentence for people, and the findings behind it as `status` lists them. `potluck status`, `doctor`, the
-// metrics and the page say the same. Pure.
+// Builds the verdict, one sentence on whether all content is safe, and the list of findings behind it. `potluck status`,
+// `doctor`, the metrics and the web page all use this verdict. Pure.
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Problem } from '../problems/problem.ts'
@@ -23,7 +23,7 @@ export function safetyOf(facts: SafetyFacts): CheckResult {
   return { check, ok: true, message: message + notesText(context), copying: true, ...unknown }
 }
 
-/** The problem that a bad verdict states already. */
+/** The problem that an unsafe verdict duplicates, if there is one. */
 export function problemOfVerdict(facts: SafetyFacts, problems: readonly Problem[]): Problem | undefined {
   const first = findingsOf(facts).find((one) => levelOf(one) !== 'note')
   if (!first || levelOf(first) !== 'unsafe') return undefined
@@ -46,7 +46,7 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   })
 }
 
-/** The exceptions to a good verdict: the first of each folder. */
+/** The caveats that are appended to a good verdict: the first note of each folder. */
 function notesText(context: Context): string {
   const notes = context.findings.filter((one) => levelOf(one) === 'note')
   const groups = Map.groupBy(notes, (one) => one.folder ?? one)

@@ -2,21 +2,24 @@
 import type { RiskFinding } from '../../../api/risk.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { strandedAdvice } from '../../mounts/text.ts'
+import { waitLimits } from '../../operations/wait/limits.ts'
 import { findingOf } from '../risk/decide.ts'
 import { riskLimits } from '../risk/limits.ts'
-import { waitLimits } from '../../operations/wait/limits.ts'
 import type { Cause, Finding } from './causes.ts'
 import { doubts, incompleteLockText, lostCatalogText, unmetText } from './sentences.ts'
 
 interface View<C extends Cause> {
-  /** Without it the finding is no work that a peer could finish, and `wait` returns it with its result. */
+  /** Absent if the peer cannot resolve the finding by working. `wait` then returns the finding with its result. */
   wait?: (finding: Finding<C>) => WaitReason
-  /** `isLocal`: it matters only if this machine is among those that are lost. */
+  /** The finding's entry in the risk report. With `isLocal`, it applies only if this machine is assumed to be lost. */
   risk?: (finding: Finding<C>) => RiskFinding | undefined
   isLocal?: true
 }
 
-/** Both read the same proofs in more detail: `wait` for each folder and pin, and `risk` for each file and the loss that was asked about. */
+/**
+ * For causes that need no view, because `wait` and `risk` evaluate the same proofs in more detail: `wait` for each
+ * folder and pin, and `risk` for each file and the assumed loss.
+ */
 const ofProofs = {}
 
 const unchecked = (why: string): RiskFinding => findingOf('unchecked', 'unknown', { why })
@@ -118,9 +121,9 @@ const views: { [C in Cause]: View<C> } = {
   ...{ copying: ofProofs, awaited: ofProofs, pinsShort: ofProofs, pinsSingle: ofProofs, pinsCopying: ofProofs },
   ...{ offline: ofProofs, sleepers: ofProofs, unconnected: ofProofs, hidden: ofProofs, versions: ofProofs },
   ...{ offSite: ofProofs, offSitePending: ofProofs, offSiteEnded: ofProofs, uncounted: ofProofs },
-  // `risk` asks kits/papers.ts about the loss in question, as these findings do.
+  // `risk` checks recovery kits itself for the assumed loss, through kits/papers.ts.
   ...{ kitOutdated: {}, keyUnprinted: {} },
-  // No loss of a machine changes it.
+  // An access key that has stopped working does not affect what the loss of a machine would destroy.
   keyEnded: {},
 }
 

@@ -30,7 +30,7 @@ export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'
   return `${why}; ${presence === 'always' ? `if it stays on, ${ifStays}` : `if it sleeps, ${ifSleeps}`}`
 }
 
-/** `isIgnored`: the setting is `sometimes`, and a member's release does not know it. */
+/** `isIgnored`: the setting is `sometimes`, and a member runs a potluck version that does not support it. */
 export function presenceCheck(presence: Presence | '', facts: PresenceFacts & { isIgnored: boolean }): CheckResult {
   const check = 'presence'
   if (presence === '') return { check, ok: true, message: `presence is not set: ${adviceOn(suggestPresence(facts))}` }

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { platform } from '../../../base/platform.ts'
 
-/** False where it cannot be told, as on Windows. */
+/** False where a battery cannot be detected, as on Windows. */
 export async function hasBattery(supplies = '/sys/class/power_supply'): Promise<boolean> {
   if (platform.name === 'darwin')
     return await new Promise((resolve) => {

@@ -1,7 +1,8 @@
 // Gathers what the advice on `presence` rests on: whether the operating system reports a battery, and the uptime that this peer has
 // noted. It works without a running peer.
-import { type Uptime, uptimeIn, uptimeTable } from '../../node/uptime.ts'
+
 import type { Store } from '../../../content/store/open.ts'
+import { type Uptime, uptimeIn, uptimeTable } from '../../node/uptime.ts'
 import { hasBattery } from './battery.ts'
 
 export interface PresenceFacts {

@@ -1,4 +1,5 @@
-// Follows the other members from look to look, and counts the time for which each has been gone. It reads no clock and no network.
+// Counts how long each other member has been absent, from successive observations that the caller passes in. It reads
+// neither the clock nor the network.
 import { gapBetween } from '../../../base/sleep.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -10,16 +11,16 @@ import {
   isInNetworks,
   lasting,
   mergeAbsence,
+  type ReportedAbsence,
   sharedNetworks,
-  type ToldAbsence,
   withRouters,
 } from './absence.ts'
 import { problemLimits, soon } from './limits.ts'
 
-export interface Look {
+export interface Observation {
   monotonicMs: number
   nowMs: number
-  /** The monotonic time by which this look was due. One that comes much later follows a sleep. */
+  /** The monotonic time at which this observation was due. A much later one means that this machine has slept. */
   dueMs: number
   settings: AbsenceSettings
   others: readonly (Pick<Member, 'peer' | 'liveness' | 'presence' | 'addresses'> & { isProven: boolean })[]
@@ -33,24 +34,24 @@ export interface LookoutState {
   networks: readonly string[]
 }
 
-/** `gone`: it is dead, and this machine is in a position to know. */
+/** `gone`: the member's liveness is `dead`, and this machine would reach it if it were on. */
 type Sight = 'here' | 'gone' | 'unknown'
 
 function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
   return Math.min(soon(problemLimits.settleMs, settings), Math.max(1_000, allowedMs(presence, settings)))
 }
 
-export class Lookout {
+export class AbsenceTracker {
   isolatedMs: number
-  /** The others are out of reach, and that is no surprise: this machine sleeps at times, or is not in its usual network. */
+  /** Other members are unreachable, as expected: this machine is a sleeper, or is not in its usual network. */
   isOffline = false
   #absences: Map<PeerId, Absence>
   #networks: readonly string[]
   #sights = new Map<PeerId, Sight>()
   #wasIsolated = false
   #hasSlept = false
-  #last: Look | undefined
-  /** Monotonic time of the first look after the start or the last sleep. */
+  #last: Observation | undefined
+  /** Monotonic time of the first observation after the start or the last sleep. */
   #awakeAtMs = 0
 
   constructor({ absences, isolatedMs, networks }: LookoutState) {
@@ -64,7 +65,7 @@ export class Lookout {
     return { absences, isolatedMs: this.isolatedMs, networks: this.#networks }
   }
 
-  /** Changes when a member comes or goes. */
+  /** A string that changes when a member's `Sight` or the remembered networks change. */
   get signature(): string {
     return [...this.#sights, this.#networks].join()
   }
@@ -73,18 +74,18 @@ export class Lookout {
     return this.#absences.get(peer) ?? { seenAtMs: undefined, watchedMs: 0 }
   }
 
-  hear(peer: PeerId, told: ToldAbsence, nowMs: number): void {
+  mergeReport(peer: PeerId, told: ReportedAbsence, nowMs: number): void {
     if ((this.#sights.get(peer) ?? 'here') !== 'here')
       this.#absences.set(peer, mergeAbsence(this.absenceOf(peer), told, nowMs))
   }
 
-  /** Returns for how long this machine has been running since the last look. */
-  look(look: Look): number {
+  /** Records an observation, and returns how long this machine has been running since the previous one. */
+  observe(look: Observation): number {
     const { monotonicMs, nowMs, settings, others } = look
     const passedMs = this.#advance(look)
     const awakeMs = monotonicMs - this.#awakeAtMs
     const isTrusted = awakeMs >= problemLimits.assumedAliveMs
-    const isHere = ({ liveness, isProven }: Look['others'][number]): boolean =>
+    const isHere = ({ liveness, isProven }: Observation['others'][number]): boolean =>
       liveness === 'alive' && (isProven || isTrusted)
     const here = others.filter(isHere)
     this.#noteNetworks(look, here)
@@ -118,12 +119,12 @@ export class Lookout {
     return passedMs
   }
 
-  /** True while the time runs for a machine that should be on. */
+  /** True while the absence of a machine that should be on is being counted. */
   get isWatching(): boolean {
     return this.#counting().some(({ presence }) => presence !== 'sometimes')
   }
 
-  /** The time from the last look to the next one that may change something without an event. */
+  /** The time from the last observation until the next one is needed, if no event comes first. */
   get dueInMs(): number {
     if (!this.#last) return Number.POSITIVE_INFINITY
     const { monotonicMs, settings, others } = this.#last
@@ -144,7 +145,7 @@ export class Lookout {
     })
   }
 
-  #advance(look: Look): number {
+  #advance(look: Observation): number {
     const { monotonicMs, dueMs, settings } = look
     const last = this.#last
     this.#last = look
@@ -157,8 +158,11 @@ export class Lookout {
     return isLate ? 0 : passedMs
   }
 
-  /** A member that was here at the last look may have been left behind with the old network. */
-  #noteNetworks({ networks, others }: Look, here: Look['others']): void {
+  /**
+   * Remembers the networks from which the others are reached. Only a newly connected member can establish a different
+   * network: an older connection may be a stale one from the previous network.
+   */
+  #noteNetworks({ networks, others }: Observation, here: Observation['others']): void {
     const hasFixed = others.some(({ presence }) => presence !== 'sometimes')
     const anchors = here.filter(({ presence, isProven }) => isProven && (!hasFixed || presence !== 'sometimes'))
     const shared = sharedNetworks(networks, anchors[0]?.addresses ?? [])

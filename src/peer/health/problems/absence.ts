@@ -1,4 +1,4 @@
-// For how long a member has been gone. Pure. Only time counts in which this machine was awake and would have noticed the member.
+// Computes how long a member has been absent, counting only time when this machine could have noticed it. Pure.
 // That time is summed over sleeps and restarts, and never depends on the wall clock.
 import { BlockList, isIPv6 } from 'node:net'
 import type { Presence } from '../../../core/member.ts'
@@ -8,25 +8,28 @@ import { alertKeys } from '../../home/config-alerts.ts'
 export type AbsenceSettings = Pick<Config, 'presence' | 'alerts.after' | 'repair.grace' | 'repair.sleep'>
 
 export interface Absence {
-  /** Wall time; only shown. */
+  /** The wall time at which the member was last seen. It is used for display and for merging reports. */
   seenAtMs: number | undefined
   watchedMs: number
 }
 
-/** What another member tells: durations, since clocks differ. */
-export interface ToldAbsence {
+/** An absence as another member reports it. It has durations instead of timestamps, since clocks differ. */
+export interface ReportedAbsence {
   seenAgoMs: number | undefined
   watchedMs: number
 }
 
-/** A machine without a presence may be a laptop, so it gets its grace, unless the user has asked to hear sooner. */
+/**
+ * How long a machine may be absent before that is a problem. A machine with no `presence` set may be a laptop, so it
+ * gets `repair.grace`, unless the user has lowered `alerts.after`.
+ */
 export function allowedMs(presence: Presence | undefined, settings: AbsenceSettings): number {
   const { 'alerts.after': afterMs, 'repair.grace': graceMs, 'repair.sleep': sleepMs } = settings
   const isImpatient = presence === 'always' || afterMs < alertKeys['alerts.after'].fallback
   return Math.max(1, presence === 'sometimes' ? sleepMs : isImpatient ? Math.min(afterMs, graceMs) : graceMs)
 }
 
-/** At least the time that was watched, whatever has been done to the clock. */
+/** The time since the member was last seen. It is never less than `watchedMs`, even if the clock was changed. */
 export function seenAgoMs({ seenAtMs, watchedMs }: Absence, nowMs: number): number | undefined {
   return seenAtMs === undefined ? undefined : Math.max(watchedMs, nowMs - seenAtMs)
 }
@@ -34,8 +37,11 @@ export function seenAgoMs({ seenAtMs, watchedMs }: Absence, nowMs: number): numb
 /** Members notice the same departure up to this far apart. */
 const sameMomentMs = 60_000
 
-/** The one who saw the member last is right. Two who saw it leave watched partly the same time, so the longer count holds. */
-export function mergeAbsence(own: Absence, told: ToldAbsence, nowMs: number): Absence {
+/**
+ * Merges another member's report of an absence into ours. The observer that saw the member most recently wins. If both
+ * saw it leave, their observation periods overlap, so the longer one is used instead of the sum.
+ */
+export function mergeAbsence(own: Absence, told: ReportedAbsence, nowMs: number): Absence {
   const [ownMs, toldMs] = [seenAgoMs(own, nowMs), told.seenAgoMs].map((ms) => ms ?? Number.MAX_SAFE_INTEGER) as Two
   if (toldMs > ownMs + sameMomentMs) return own
   const seenAtMs = toldMs < ownMs ? Math.max(0, nowMs - toldMs) : own.seenAtMs
@@ -55,14 +61,17 @@ function contains(cidr: string, address: string): boolean {
 const addressOf = (network: string): string => network.split('/')[0]!
 const routerOf = (network: string): string | undefined => network.split('/')[2]
 
-/** Those of this machine's networks that have one of the multiaddrs. An address that both machines have is that of a bridge or VPN. */
+/**
+ * This machine's networks that contain one of another machine's `multiaddrs`. An address that both machines have is
+ * ignored, since it belongs to a bridge or VPN.
+ */
 export function sharedNetworks(networks: readonly string[], multiaddrs: readonly string[]): string[] {
   const own = new Set(networks.map(addressOf))
   const hosts = multiaddrs.flatMap((one) => /^\/ip[46]\/([^/]+)/.exec(one)?.[1] ?? []).filter((host) => !own.has(host))
   return lasting(networks.filter((cidr) => hosts.some((host) => contains(cidr, host))))
 }
 
-/** IPv6 prefixes often change by themselves. */
+/** Keeps only the IPv4 networks if there are any, because IPv6 prefixes often change. */
 export function lasting(networks: readonly string[]): string[] {
   const v4 = networks.filter((cidr) => !isIPv6(addressOf(cidr)))
   return v4.length > 0 ? v4 : [...networks]
@@ -75,7 +84,7 @@ export function isInNetworks(usual: readonly string[], networks: readonly string
   return usual.every((network) => networks.some((own) => isSame(network, own)))
 }
 
-/** The system forgets the hardware address of a router now and then. */
+/** Fills in missing router addresses from `before`, since the system drops them from its ARP cache now and then. */
 export function withRouters(networks: readonly string[], before: readonly string[]): string[] {
   return networks.map((one) => (routerOf(one) ? one : (before.find((old) => contains(old, addressOf(one))) ?? one)))
 }

@@ -1,4 +1,5 @@
-// Which findings about content are problems, and for how long they have lasted. Pure.
+// Turns lasting findings about content into problems. Each candidate is tracked as a `Lack`, which counts how long the
+// finding has lasted. Pure.
 
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -12,10 +13,10 @@ import { inFolder, type Problem, seeStatus } from './problem.ts'
 
 export interface Lack {
   problem: Problem
-  /** It becomes a problem when `lastedMs` reaches this, and then stays one until it has its copies. */
+  /** The lack becomes a problem when `lastedMs` reaches this, and stays one until its finding ends. */
   allowedMs: number
   lastedMs: number
-  /** False while the evidence is missing. Its time stands still then. */
+  /** False while the evidence is incomplete. `lastedMs` does not advance then. */
   isConfirmed: boolean
 }
 
@@ -31,18 +32,18 @@ type Found = Pick<Lack, 'problem' | 'allowedMs'>
 
 export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
 
-/** The time until the next one becomes a problem. */
+/** The time until the next lack of copies becomes a problem. */
 export function dueInMs(lacks: readonly Lack[]): number {
   return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
 }
 
-/** A pause that is longer than the interval of the checks counts only that long: the lack may have ended unseen. */
+/** Adds elapsed time to each confirmed lack, but at most one check interval: the lack may have ended unnoticed. */
 export function lacksAfter(before: readonly Lack[], passedMs: number): Lack[] {
   const watchedMs = Math.min(passedMs, problemLimits.copiesMostMs)
   return before.map((lack) => (lack.isConfirmed ? { ...lack, lastedMs: lack.lastedMs + watchedMs } : lack))
 }
 
-/** Incomplete evidence neither ends a lack nor prolongs it. */
+/** Updates the lacks from new facts. Incomplete evidence neither ends a lack nor prolongs it. */
 export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience: Patience): Lack[] {
   const { waiting, folders, isOffline, hasMetNobody } = facts
   const found = isOffline || hasMetNobody ? [] : foundIn(facts, patience)
@@ -63,7 +64,8 @@ export function lacksWith(before: readonly Lack[], facts: SafetyFacts, patience:
 function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
   const findings = findingsOf(facts)
   const short = findings.flatMap((one) => lacking(one, facts) ?? [])
-  // One problem for all, since the cause is usually the same. A folder that lacks copies altogether is reported as that.
+  // One problem for all missing off-site copies, since the cause is usually the same. It skips folders that are already
+  // reported for too few copies.
   const offSite = findings.find((one) => 'lack' in one && !short.some(({ folder }) => folder === one.folder))
   if (offSite) short.push(offSiteProblem(troubleOf(offSite, facts)))
   const all = [
@@ -95,7 +97,7 @@ function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFact
 function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const summary = (it: string): string => `${it} has lacked copies for more than a day`
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
-    // Their reasons are other members' sentences, which may name anything.
+    // The details quote other members, and may contain private names, so alerts get only the summary.
     const [details, what] = [troubleOf(finding, facts), 'some pins or folders have lacked copies for more than a day']
     return {
       id: 'content',
@@ -107,7 +109,7 @@ function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
   }
   if (!('copies' in finding) || 'lost' in finding) return undefined
   const { name, is, copies, why } = finding.copies
-  // The absence of the machines that count its copies is a problem of its own.
+  // Absent machines are reported separately, so copies that cannot be counted without them add no problem.
   if (is === 'unknown' && facts.isStorerAway) return undefined
   if (is === 'safe' || is === 'lost' || (is === 'copying' && copies > 1)) return undefined
   const what = summary(`the folder ${name}`) + (why === undefined ? '' : ` (${why})`)
@@ -123,7 +125,7 @@ function offSiteProblem({ what: details, mend }: Trouble): Problem {
   return { id: 'off-site', kind: 'copies', what: `${what}; ${details}`, mend, outside: { what, mend: seeStatus } }
 }
 
-/** One problem for all folders, since one kit opens them all. */
+/** The problem that private folders have no printed key. There is one for all folders, since one kit opens them all. */
 function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
   const finding = findings.find(({ cause }) => cause === 'keyUnprinted')
   if (!finding) return []
@@ -132,7 +134,7 @@ function keyless(findings: readonly Finding[], facts: SafetyFacts): Problem[] {
   return [{ id: 'kit-missing', kind: 'kit', what, mend, outside, finding }]
 }
 
-/** A protection that has ended is a problem at once. */
+/** The problem for an ended off-site copy, an access key that has stopped working, or an outdated kit. */
 function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const trouble = (): Trouble => troubleOf(finding, facts)
   if (finding.cause === 'offSiteEnded')

@@ -1,5 +1,6 @@
-// Asks the safety model about copies while nobody looks at the status. That asks every member, so it is done shortly after one has
-// come or gone, at growing intervals while something lacks copies, and otherwise once an hour unless the cluster is idle.
+// Checks the copies of all content in the background. A check queries every member, so it runs only shortly after a
+// member connects or disconnects, at growing intervals while something lacks copies, and otherwise once an hour unless
+// the cluster is idle.
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -13,11 +14,11 @@ interface CopiesWatchDeps {
   members: () => number
   /** The time until a lack of copies becomes a problem. It is checked once more shortly before. */
   dueInMs: () => number
-  /** True if all content has its copies, or if nothing can be learned before a member comes. */
+  /** True if all content has its copies, or if nothing can be learned until a member connects. */
   check: (signal: AbortSignal) => Promise<boolean>
 }
 
-/** Larger clusters wait longer in proportion, because all their members ask. */
+/** Above this number of members the delay grows in proportion, because every member runs these checks. */
 const householdMembers = 8
 
 export class CopiesWatch extends WakeableWorker {
@@ -48,7 +49,7 @@ export class CopiesWatch extends WakeableWorker {
     const { copiesMostMs: mostMs } = problemLimits
     if (clock.monotonicMs() >= this.#dueMs) {
       this.#dueMs = Number.POSITIVE_INFINITY
-      // Members come and go during a check, and the next one will tell.
+      // A check can fail when members connect or disconnect during it. It is then simply repeated.
       const isCalm = await withDeadline(clock, problemLimits.lookMs, this.name, check, { signal }).catch(() => false)
       this.#isCalm = isCalm && this.#dueMs === Number.POSITIVE_INFINITY
       const delayMs = isCalm ? mostMs : backOffMs(++this.#checks, { firstMs: this.#firstMs, mostMs })

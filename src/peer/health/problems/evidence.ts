@@ -2,26 +2,26 @@
 
 import { type Abortable, abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { upgradeTrouble } from '../../../content/pins/upgrades.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may } from '../../../core/rights.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Config } from '../../home/config.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
+import { mountProblems } from '../../mounts/reports.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { upgradeTrouble } from '../../../content/pins/upgrades.ts'
-import { isPrivateId } from '../../../network/rights/statement.ts'
-import { certificateCheck } from '../doctor/certificate-check.ts'
-import { outdatedSecret } from '../doctor/doctor.ts'
-import { diskFindings } from '../findings/unshared.ts'
 import { lockedHere } from '../../operations/folders/locked.ts'
 import { massChangeText } from '../../operations/folders/mass-change-text.ts'
 import { massChangesOf } from '../../operations/folders/snapshots.ts'
 import { spaceOf } from '../../operations/folders/space.ts'
-import type { Mounts } from '../../mounts/mounts.ts'
-import { mountProblems } from '../../mounts/reports.ts'
 import { orphansHere } from '../../operations/orphans.ts'
 import type { Sample } from '../../operations/overview/space-log.ts'
+import { certificateCheck } from '../doctor/certificate-check.ts'
+import { outdatedSecret } from '../doctor/doctor.ts'
+import { diskFindings } from '../findings/unshared.ts'
 import { kitProblems } from './kits.ts'
 import { problemLimits } from './limits.ts'
 import type { Evidence, FolderEvidence } from './list.ts'
@@ -31,11 +31,11 @@ export interface EvidenceDeps extends Pick<OnlineDeps, 'home' | 'store' | 'clock
   config: () => Config
   mounts: () => Mounts
   online: () => Online | undefined
-  /** Of the room for blocks, oldest first. */
+  /** Past measurements of the free space for blocks, oldest first. */
   spaceSamples: () => readonly Sample[]
 }
 
-/** The rest has a history, which the monitor keeps. */
+/** The omitted fields depend on history, which the monitor keeps. */
 export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content' | 'rotten' | 'listed'>
 
 export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
@@ -76,10 +76,10 @@ export async function localEvidence(deps: EvidenceDeps, options: Abortable): Pro
   }
 }
 
-/** Whoever the others do not count on has to be told so: nothing else here looks ill. */
+/** Why the other members exclude this machine, if they do. No other local check would reveal that. */
 export function exclusionOf({ components, host }: Online): Trouble | undefined {
   const { members } = components
-  // Members know of each other who has missed a secret; a hub has nothing else to go by.
+  // Members learn from each other who has missed a new secret. A hub can only infer it from refused connections.
   const refusal = members.standing === 'none' ? outdatedSecret(host.status().refusing) : undefined
   const trouble = missingAdmission(components) ?? members.trouble ?? refusal
   if (trouble || members.standing !== 'forgotten') return trouble
@@ -87,7 +87,10 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
   return { what: `${what}, so nobody keeps copies for it`, mend }
 }
 
-/** A member of an earlier release that joins later cannot open folders of a newer form, and does not say why. */
+/**
+ * Returns a function that lists the members whose potluck version is too old for a folder's format. Such a member does
+ * not report that itself.
+ */
 function outdatedMembers({ components }: Online): (folder: OpenFolder) => PeerId[] {
   const { upgrades } = components.pins.pool
   const formOf = ({ state }: OpenFolder): number => state.state.form
@@ -105,7 +108,10 @@ type Measured = Pick<FolderEvidence, 'massChanges' | 'shortage'>
 
 const measured = new WeakMap<OpenFolder, Measured>()
 
-/** This reads the folder's map, which may be damaged or on another machine. The last result then stands, so that other problems are still reported. */
+/**
+ * Measures a folder's mass changes and shortage of space. If its map cannot be read in time, returns the previous
+ * result, so that other problems are still reported.
+ */
 async function measure(folder: OpenFolder, { clock, signal }: Abortable & { clock: Clock }): Promise<Measured> {
   const read = async (signal: AbortSignal): Promise<void> => {
     const { shortage } = await spaceOf(folder, { signal })

@@ -1,5 +1,5 @@
-// Members tell each other their own problems, and whom they have seen to be gone. They do so when they meet and when a member's
-// problems change, and never otherwise. Storage machines and earlier releases take no part.
+// Members send each other their own problems and the absences that they have observed. They do so only when they
+// connect and when a member's problems change. Storage machines and earlier potluck versions take no part.
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -22,9 +22,12 @@ export class ReportExchange extends WakeableWorker {
   readonly #deps: ExchangeDeps
   /** Grows when this machine's problems change. */
   #version = 0
-  /** For each connected member: the version that it has, or when to try again. */
-  readonly #told = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
-  /** Gossip may say that a member is back before it has proven itself here, which no event announces. */
+  /** For each connected member: the `#version` that it has received, or when to try again. */
+  readonly #sent = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
+  /**
+   * When to check again for members to report to. Gossip may announce a member's return before it has proven its
+   * membership to this peer, and no event signals that proof.
+   */
   #recheckMs = 0
 
   constructor(deps: ExchangeDeps) {
@@ -33,7 +36,7 @@ export class ReportExchange extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.#told.size} members are told of this machine's problems`
+    return `${this.#sent.size} members are told of this machine's problems`
   }
 
   problemsChanged(): void {
@@ -43,7 +46,7 @@ export class ReportExchange extends WakeableWorker {
 
   membersChanged(): void {
     const partners = new Set(this.#partners())
-    for (const peer of this.#told.keys()) if (!partners.has(peer)) this.#told.delete(peer)
+    for (const peer of this.#sent.keys()) if (!partners.has(peer)) this.#sent.delete(peer)
     this.#recheckMs = this.#deps.clock.monotonicMs() + times.proofMs
     this.wake()
   }
@@ -51,7 +54,7 @@ export class ReportExchange extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     const dueMs = (peer: PeerId): number => {
-      const told = this.#told.get(peer)
+      const told = this.#sent.get(peer)
       return told?.version === this.#version ? Number.POSITIVE_INFINITY : (told?.dueMs ?? 0)
     }
     const due = this.#partners().filter((peer) => dueMs(peer) <= clock.monotonicMs())
@@ -70,15 +73,15 @@ export class ReportExchange extends WakeableWorker {
 
   async #exchange(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, online, report, onReport } = this.#deps
-    const [version, failures] = [this.#version, (this.#told.get(peer)?.failures ?? 0) + 1]
+    const [version, failures] = [this.#version, (this.#sent.get(peer)?.failures ?? 0) + 1]
     try {
       onReport(peer, reports.decode(await online()!.problemCalls.call(peer, reports.encode(report()), { signal })))
-      this.#told.set(peer, { version, failures: 0, dueMs: 0 })
+      this.#sent.set(peer, { version, failures: 0, dueMs: 0 })
     } catch (error) {
       signal.throwIfAborted()
       const dueMs = clock.monotonicMs() + backOffMs(failures, problemLimits.askAgain)
       // A member that has only just started, or is upgraded later, begins the exchange itself.
-      this.#told.set(peer, { failures, dueMs, ...(codeOf(error) === 'PROTOCOL_UNSUPPORTED' && { version }) })
+      this.#sent.set(peer, { failures, dueMs, ...(codeOf(error) === 'PROTOCOL_UNSUPPORTED' && { version }) })
     }
   }
 }

@@ -1,11 +1,22 @@
 // What the monitor stores, and what members tell each other about their problems. docs/internals/formats.md describes both.
 import { type ProblemKind, problemKinds } from '../../../api/alerts.ts'
 import { limits } from '../../../core/limits.ts'
-import { flag, list, maybe, message, peerId, row, type Shape, sentence, type TypeOf, text } from '../../../core/shapes.ts'
+import {
+  flag,
+  list,
+  maybe,
+  message,
+  peerId,
+  row,
+  type Shape,
+  sentence,
+  type TypeOf,
+  text,
+} from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
 import { problemLimits } from './limits.ts'
 
-/** A time or duration. Clocks give fractions, and wrong ones give anything. */
+/** A time or duration. Encoding rounds and clamps it, since clocks return fractions, and a wrong clock any value. */
 export const milliseconds: Shape<number> = {
   pack: (value) => Math.min(Math.max(0, Math.ceil(value)), Number.MAX_SAFE_INTEGER),
   read(value, refuse) {
@@ -15,7 +26,7 @@ export const milliseconds: Shape<number> = {
 }
 
 export const words = sentence('sentence', problemLimits.sentenceCharactersMax)
-/** Later releases may have more kinds. */
+/** Accepts any text, because later potluck versions may have more kinds. */
 export const kind = text<ProblemKind>('kind', 40)
 export const isKnownKind = (problem: { kind: ProblemKind }): boolean => problemKinds.includes(problem.kind)
 
@@ -25,7 +36,7 @@ const problems = list('problems', row('problem', told), problemLimits.problemsMa
 const ofMembers = <T>(what: string, item: Shape<T>): Shape<readonly T[]> => list(what, item, limits.membersMax)
 
 const report = row('report', {
-  /** Undefined right after a start, when they are not known yet. */
+  /** The sender's own problems. Undefined right after its start, when they are not known yet. */
   problems: maybe(problems),
   absences: ofMembers(
     'absences',

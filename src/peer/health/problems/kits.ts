@@ -1,12 +1,12 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
 // one is an event, since a thief may have done it. Neither names a folder.
 import { may } from '../../../core/rights.ts'
+import { kitIdOf } from '../../../network/rights/kits.ts'
 import { awaitedHere, goneFrom } from '../../node/kits.ts'
 import type { Online } from '../../node/online.ts'
-import { kitIdOf } from '../../../network/rights/kits.ts'
 import type { Problem } from './problem.ts'
 
-/** One for each kit that this machine can confirm. */
+/** One problem for each kit that awaits this machine's confirmation. */
 export function kitProblems({ components, machines }: Online): Problem[] {
   const waiting = [...components.ledger.state.kits].filter(([, kit]) => awaitedHere(components, kit).length > 0)
   return waiting.map(([statement, { sponsors }]) => {
@@ -20,7 +20,7 @@ export function kitProblems({ components, machines }: Online): Problem[] {
 }
 
 /**
- * One for each time that a kit was made, confirmed or revoked, the oldest first.
+ * One event for each time that a kit was made, confirmed or revoked, the oldest first.
  * `isLast`: status shows it, because nothing has happened to the kit since, and it is not this machine's own new kit.
  */
 export function kitEvents({ components, machines }: Online): (Problem & { isLast: boolean })[] {

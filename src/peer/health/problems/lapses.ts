@@ -1,16 +1,16 @@
-// Protections that have ended although no admin asked for that: the only off-site copy, access keys and kits. Nothing in the present
-// state of a cluster shows that it had a second house, so each machine remembers it.
+// Finds protections that have ended without an admin's request: the only off-site copy, access keys and kits. The
+// current state of a cluster does not show that it once had a second zone, so each machine stores that itself.
 import type { Abortable } from '../../../base/abort.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, list, message, peerId, row } from '../../../core/shapes.ts'
 import { decoded } from '../../../folders/registry/definitions.ts'
+import type { EndedKey } from '../../access-keys/record.ts'
 import { NodeError } from '../../home/errors.ts'
+import { paperFindings } from '../../kits/papers.ts'
 import type { Online } from '../../node/online.ts'
 import type { Finding, Lapse } from '../findings/causes.ts'
 import { lapseId } from '../findings/remedies.ts'
-import type { EndedKey } from '../../access-keys/record.ts'
-import { paperFindings } from '../../kits/papers.ts'
 import { refuseStored, words } from './formats.ts'
 import { type Keeper, keepersAfter } from './off-site-keepers.ts'
 import { StoredRow } from './stored.ts'
@@ -21,7 +21,10 @@ export type LapsesDeps = ConstructorParameters<typeof StoredRow>[0] & {
 
 const keeper = row('keeper', { peer: peerId, name: words, site: words, incarnation: count('incarnation') })
 const keepers = message(list('keepers', keeper, limits.membersMax), { refuse: refuseStored })
-/** The value of a dismissal. It applies to a machine that last gave space with a lower incarnation, and so not to its next end. */
+/**
+ * The value of a dismissal record: an incarnation, the counter in a member's claim. The dismissal applies only if the
+ * machine last offered space with a lower one, so a machine that returns and stops again is reported again.
+ */
 const incarnations = message(count('incarnation'), { refuse: refuseStored })
 const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
 
@@ -37,7 +40,7 @@ export class Lapses {
     this.#keepers = this.#row.read() ?? []
   }
 
-  /** Follows a change of the members. True if the off-site copy has ended or returned with it. */
+  /** Called when the members change. True if the off-site copy has ended or returned as a result. */
   observe({ components: { members, ledger, circles }, machines }: Online): boolean {
     if (members.standing !== 'member' || ledger.roleOf(members.self) === 'storage') return false
     const { keepers, hasEnded } = keepersAfter(this.#keepers, {
@@ -73,7 +76,7 @@ export class Lapses {
     ]
   }
 
-  /** Throws REQUEST_INVALID for any other problem, and what writing a record throws. */
+  /** Dismisses an ended off-site copy for the cluster. Throws REQUEST_INVALID for other problems, and write errors. */
   async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
     const { members, records } = online.components
     this.observe(online)

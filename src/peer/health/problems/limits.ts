@@ -4,42 +4,48 @@ const hourMs = 60 * minuteMs
 const dayMs = 24 * hourMs
 
 export const problemLimits = {
-  /** Between two looks at this machine's own state while no event asks for one. */
+  /** The interval between the monitor's checks of this machine's state, unless an event triggers one sooner. */
   lookMs: 15 * minuteMs,
-  /** The same while a folder here has paused itself. No event tells of a fault that passes within seconds. */
+  /** The check interval while a folder here has paused itself. No event signals a fault that clears within seconds. */
   pausedLookMs: minuteMs,
-  /** The same while a machine that should be on is gone, since an interval that ends in sleep is not counted. */
+  /**
+   * The check interval while an always-on machine is absent. It is short because an interval during which this machine
+   * falls asleep does not count toward the absence.
+   */
   watchMs: minuteMs,
-  /** A busy folder causes at most one look in this time. */
+  /** Changes in a busy folder trigger at most one check in this time. */
   folderLookMs: 3_000,
-  /** The same as a multiple of the time that the last look took. */
+  /** Checks triggered by folder changes are also spaced by at least this multiple of the last check's duration. */
   folderLookFactor: 20,
-  /** A look waits this long for one folder's mass changes and history. */
+  /** A check waits this long to read one folder's mass changes and history. */
   measureMs: 60_000,
   /** After a start or sleep, connections get this long to come back before anybody counts as gone. */
   settleMs: 30_000,
-  /** Until then a member may be taken for alive without having answered. */
+  /** For this long after a start or sleep, a member's `alive` state may be an assumption, so it needs a proof too. */
   assumedAliveMs: minuteMs,
   /** After a start, folders and disks get this long to report their faults again before a problem counts as over. */
   startMs: 10_000,
-  /** The members are asked about copies this long after one has come or gone, and then at doubling intervals, */
+  /** Copies are checked this long after a member connects or disconnects, and then at doubling intervals. */
   copiesFirstMs: 15_000,
-  /** up to this one. */
+  /** The longest interval between two checks of copies. */
   copiesMostMs: hourMs,
-  /** Content may lack copies for this long. */
+  /** Content may lack copies for this long before that is a problem. */
   lackingMs: dayMs,
-  /** Content that no absent machine may have is a problem after this: its copies may be on their way. */
+  /** Unreadable content that no absent machine could have is a problem after this long. Copies may be in transit. */
   lostMs: minuteMs,
-  /** Rot is reported until this much time has passed without more. */
+  /** Damaged blocks are reported until no further damage has been found for this long. */
   rotMs: 7 * dayMs,
   /** `status` shows a notice for this long. */
   noticeMs: 7 * dayMs,
   /** A disk will soon be full if it would be within this time. */
   fullSoonMs: 14 * dayMs,
-  /** How much counted time a crash may lose: while a machine that should be on is gone, and otherwise. */
+  /**
+   * How often the monitor saves its counters, and so how much counted time a crash can lose: `saveWatchedMs` while an
+   * always-on machine is absent, and `saveMs` otherwise.
+   */
   saveWatchedMs: 5 * minuteMs,
   saveMs: hourMs,
-  /** Problems that one member tells another, and that are counted for content. */
+  /** The most problems in a report to another member, and the most content problems that are tracked. */
   problemsMax: 100,
   sentenceCharactersMax: 1_000,
   /** After failures, a member is asked for its problems at intervals between these. */
@@ -49,13 +55,19 @@ export const problemLimits = {
 export const alertLimits = {
   /** A problem must last this long to be announced, and be over this long to be called resolved. */
   holdMs: 10_000,
-  /** The second time is multiplied by this whenever the problem returns within `rememberedMs`, up to `holdMostMs`. */
+  /**
+   * The delay before "resolved" is multiplied by this each time a problem recurs within `rememberedMs`, up to
+   * `holdMostMs`.
+   */
   holdFactor: 4,
   holdMostMs: 6 * hourMs,
   rememberedMs: dayMs,
   heartbeatMs: 5 * minuteMs,
   requestMs: 15_000,
-  /** For each address of a server but the last. Node.js would give up after half a second, which a full uplink exceeds. */
+  /**
+   * The connect timeout for each address of a server but the last. Node.js would give up after half a second, which is
+   * too short on a saturated uplink.
+   */
   connectMs: 4_000,
   /** An alert is shown again at this interval while nobody is at the desktop. */
   unseenMs: 2 * minuteMs,

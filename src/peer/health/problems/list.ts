@@ -2,13 +2,13 @@
 // To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
 import type { CheckResult } from '../../../api/peer.ts'
 import { shellWord } from '../../../base/shell-word.ts'
+import type { Voting } from '../../../content/records/types.ts'
+import type { DiskSpace } from '../../../content/store/disk-space.ts'
+import type { DiskStatus } from '../../../content/store/disks/disks.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Member, Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted, formatSize, givenSize } from '../../../core/units.ts'
-import type { Voting } from '../../../content/records/types.ts'
-import type { DiskSpace } from '../../../content/store/disk-space.ts'
-import type { DiskStatus } from '../../../content/store/disks/disks.ts'
 import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
 import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
@@ -19,7 +19,7 @@ export interface Evidence {
   settings: AbsenceSettings
   /** Undefined while no peer runs. */
   self: PeerId | undefined
-  /** Why the others do not count on this machine. */
+  /** Why the other members exclude this machine, if they do. */
   exclusion?: Trouble | undefined
   mayForget?: boolean | undefined
   /** The other members. */
@@ -46,17 +46,17 @@ export interface Evidence {
   rotten: number
   hasLostCatalog: boolean
   certificate?: CheckResult | undefined
-  /** IDs in the last list. A disk at the threshold must not enter and leave it by turns. */
+  /** The problem IDs in the previous list, for hysteresis: a disk at the threshold must not flap. */
   listed: ReadonlySet<string>
 }
 
 export interface MachineEvidence extends Pick<Member, 'peer' | 'presence' | 'trouble'> {
-  /** Its ID if it has no name, or shares it. */
+  /** The machine's name, or its ID if the name is missing or not unique. */
   name: string
   /** For how long it has been seen to be gone, and how long ago it was last seen. */
   watchedMs: number
   seenAgoMs: number | undefined
-  /** Its own problems, as it last told them. */
+  /** The machine's own problems, as it last reported them. */
   reported: readonly Problem[]
 }
 
@@ -147,7 +147,7 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
   })
 }
 
-/** Until their grace is over, absent voters are reported only as absent. */
+/** Reports a missing majority of voters. If they are only absent, it waits until their grace periods are over. */
 function majority({ voting, machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
   if (exclusion || !voting?.advice || !voting.isInUse) return []
   const absent = machines.filter(({ peer }) => voting.absent.includes(peer))
@@ -320,7 +320,7 @@ function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
   return [{ id: 'capacity', kind: 'capacity', peer, what, mend }]
 }
 
-/** Every machine that has a folder open sees its mass changes, and each is listed once. */
+/** The problems that other members have reported. A mass change is listed once, although several machines see it. */
 function reported({ machines, folders }: Evidence): Problem[] {
   const all = machines.flatMap(({ peer, name, reported }) =>
     reported.flatMap((problem): Problem[] => {

@@ -1,17 +1,19 @@
-// Keeps the list of problems current, and the history that it needs: who has been gone for how long, what lacks copies, what other
-// members have reported. It looks when something happens or a deadline comes, and hands each list to the alerts.
+// Keeps the list of problems current, along with the history that it needs: how long members have been absent, which
+// content lacks copies, and what other members have reported. It checks on events and at deadlines, and passes each
+// list to the alerts.
 import type { Abortable } from '../../../base/abort.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { Member } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Observer } from '../../node/observer.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import { Alerts } from '../alerts/alerts.ts'
 import { lockedHere } from '../../operations/folders/locked.ts'
 import type { Operations } from '../../operations/in-flight.ts'
+import { Alerts } from '../alerts/alerts.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { safetyFacts } from '../safety-facts.ts'
 import { allowedMs, seenAgoMs } from './absence.ts'
+import { AbsenceTracker } from './absence-tracker.ts'
 import { dueInMs, isDue, type Lack, lacksAfter, lacksWith } from './content.ts'
 import { CopiesWatch } from './copies-watch.ts'
 import { type EvidenceDeps, localEvidence } from './evidence.ts'
@@ -21,7 +23,6 @@ import { kitEvents } from './kits.ts'
 import { Lapses, type LapsesDeps } from './lapses.ts'
 import { problemLimits, soon } from './limits.ts'
 import { type MachineEvidence, problemsOf } from './list.ts'
-import { Lookout } from './absence-tracker.ts'
 import { Notices } from './notices.ts'
 import { forOutside, type Problem } from './problem.ts'
 import { StoredRow } from './stored.ts'
@@ -41,7 +42,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   readonly workers: readonly Worker[]
   readonly #deps: MonitorDeps
   readonly #row: StoredRow<MonitorState>
-  readonly #lookout: Lookout
+  readonly #tracker: AbsenceTracker
   readonly #notices: Notices
   readonly #lapses: Lapses
   readonly #copies: CopiesWatch
@@ -50,22 +51,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #lacks: Lack[]
   #rot: MonitorState['rot']
   #listed: ReadonlySet<string>
-  /** What the other members are told; undefined until it is known. */
+  /** This machine's problems as reported to the other members; undefined until they are known. */
   #own: Reported | undefined
-  /** Monotonic times: of the first step with this online part, of the last one, and by which the next is due. */
+  /** Monotonic times: the first step with the current `Online`, the last step, and when the next step is due. */
   #started: { online: Online | undefined; atMs: number } | undefined
   #steppedMs = Number.NEGATIVE_INFINITY
   #dueMs = Number.POSITIVE_INFINITY
   #restMs = 0
   #saved: { signature: string; atMs: number }
-  #cancelLook: (() => void) | undefined
+  #cancelStep: (() => void) | undefined
   #wake = (): void => {}
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps
     this.#row = new StoredRow(deps, 'monitor', monitorStates)
     const state = this.#row.read() ?? emptyState
-    this.#lookout = new Lookout(state)
+    this.#tracker = new AbsenceTracker(state)
     this.#notices = new Notices(deps)
     this.#lapses = new Lapses(deps)
     this.#lacks = state.lacks.map((lack) => ({ ...lack, isConfirmed: false }))
@@ -81,14 +82,14 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       dueInMs: () => dueInMs(this.#lacks),
       check: (signal) => this.#checkCopies(signal),
     })
-    const onReport = (from: PeerId, report: Report): void => this.#hear(from, report)
+    const onReport = (from: PeerId, report: Report): void => this.#onReport(from, report)
     this.#exchange = new ReportExchange({ ...deps, report: () => this.#report(), onReport })
     this.workers = [this, this.#copies, this.#exchange, ...this.alerts.workers]
-    deps.activity?.onResume(() => this.#lookSoon())
-    deps.store.disks.changes.add(() => this.#lookSoon())
+    deps.activity?.onResume(() => this.#stepSoon())
+    deps.store.disks.changes.add(() => this.#stepSoon())
     deps.store.onDamage = (blocks) => {
       this.#rot = { blocks: this.#rot.blocks + blocks, quietMs: 0 }
-      this.#lookSoon()
+      this.#stepSoon()
     }
   }
 
@@ -113,11 +114,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   folderChanged(): void {
-    this.#lookSoon()
+    this.#stepSoon()
   }
 
   readonly answer: Observer['answer'] = async (request, from) => {
-    this.#hear(from, reports.decode(request))
+    this.#onReport(from, reports.decode(request))
     return reports.encode(this.#report())
   }
 
@@ -134,13 +135,13 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.wake()
   }
 
-  /** For each member, the wall time at which this one or another last saw it. */
+  /** For each other member, the wall time at which any member last saw it. */
   lastSeen(): ReadonlyMap<PeerId, number | undefined> {
     this.#observe()
-    return new Map(this.#lookout.state.absences.map(({ peer, seenAtMs }) => [peer, seenAtMs]))
+    return new Map(this.#tracker.state.absences.map(({ peer, seenAtMs }) => [peer, seenAtMs]))
   }
 
-  /** What the safety model knows now. It asks every member that is here. */
+  /** The current facts of the safety model. Queries every online member. */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
@@ -155,13 +156,13 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const mayBeGoneMs = (peer: PeerId): number => allowedMs(online.components.members.member(peer)?.presence, config())
     const others = this.#others()
     const isAsleep = ({ peer, presence }: Member): boolean =>
-      presence === 'sometimes' && this.#lookout.absenceOf(peer).watchedMs < mayBeGoneMs(peer)
+      presence === 'sometimes' && this.#tracker.absenceOf(peer).watchedMs < mayBeGoneMs(peer)
     const away = others.filter(({ liveness }) => liveness === 'dead')
     const facts = {
       ...found,
       mounts,
       protections,
-      isOffline: this.#lookout.isOffline,
+      isOffline: this.#tracker.isOffline,
       hasNoPresence: config().presence === '',
       isAlone: away.length > 0 && away.length === others.length,
       areOnlySleepersAway: away.length > 0 && away.every(isAsleep),
@@ -179,14 +180,14 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return facts
   }
 
-  /** Asks no other machine. Content is as of the last call of `safety`. */
+  /** Lists the current problems without querying members. Those about content date from the last call of `safety`. */
   async list(options: Abortable): Promise<Problem[]> {
     const local = await localEvidence(this.#deps, options)
     this.#observe()
     const problems = problemsOf({
       ...local,
       machines: this.#machines(),
-      isolatedMs: this.#lookout.isolatedMs,
+      isolatedMs: this.#tracker.isolatedMs,
       content: this.#lacks.filter(isDue).map(({ problem }) => problem),
       rotten: this.#rot.blocks,
       listed: this.#listed,
@@ -195,7 +196,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (local.self !== undefined && listed.symmetricDifference(this.#listed).size > 0) {
       this.#listed = listed
       this.#wake()
-      // Rot and failed disks cost copies.
+      // A new problem, such as damaged blocks or a failed disk, may have destroyed copies.
       this.#copies.checkSoon()
     }
     return problems
@@ -223,8 +224,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const isComplete = online !== undefined && startLeftMs <= 0
     this.#share(problems, isComplete)
     if (online) await this.#notices.update(kitEvents(online), clock.nowMs(), (news) => this.alerts.announce(news))
-    const savedMs = this.#lookout.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
-    const mayWait = this.#deps.activity?.isIdle && !this.#lookout.isWatching && this.#lacks.length === 0
+    const savedMs = this.#tracker.isWatching ? soon(problemLimits.saveWatchedMs, config()) : problemLimits.saveMs
+    const mayWait = this.#deps.activity?.isIdle && !this.#tracker.isWatching && this.#lacks.length === 0
     const isSaveDue = !mayWait && this.#steppedMs - this.#saved.atMs >= savedMs
     if (this.#signature !== this.#saved.signature || isSaveDue) await this.#save()
     const delayMs = Math.min(
@@ -234,7 +235,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
         this.#own?.some(({ kind }) => kind === 'paused') ? problemLimits.pausedLookMs : problemLimits.lookMs,
         config(),
       ),
-      this.#lookout.dueInMs,
+      this.#tracker.dueInMs,
       dueInMs(this.#lacks),
     )
     this.#dueMs = clock.monotonicMs() + delayMs
@@ -242,7 +243,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#cancelLook?.()
+    this.#cancelStep?.()
     this.#wake = () => {}
     if (this.#started) this.#observe()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
@@ -251,12 +252,12 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (isChanged) await this.#save()
   }
 
-  #lookSoon(): void {
+  #stepSoon(): void {
     const { clock } = this.#deps
     const delayMs = this.#steppedMs + this.#restMs - clock.monotonicMs()
     if (!this.#started) return
-    this.#cancelLook ??= clock.timer(delayMs, () => {
-      this.#cancelLook = undefined
+    this.#cancelStep ??= clock.timer(delayMs, () => {
+      this.#cancelStep = undefined
       this.#wake()
     })
   }
@@ -267,22 +268,22 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
   }
 
-  /** Counts the time since the last call. */
+  /** Adds the time since the last call to the counters of absences, missing copies and damage. */
   #observe(): void {
     const { clock, config, environment } = this.#deps
     const members = this.#deps.online()?.components.members
     if (!members) return
-    const [before, monotonicMs] = [this.#lookout.signature, clock.monotonicMs()]
+    const [before, monotonicMs] = [this.#tracker.signature, clock.monotonicMs()]
     const others = this.#others().map((member) => ({ ...member, isProven: members.proven(member.peer) }))
     const networks = others.length > 0 ? environment.alerts.networks() : []
     const times = { monotonicMs, nowMs: clock.nowMs(), dueMs: this.#dueMs }
-    const passedMs = this.#lookout.look({ ...times, settings: config(), others, networks })
+    const passedMs = this.#tracker.observe({ ...times, settings: config(), others, networks })
     this.#dueMs = Math.max(this.#dueMs, monotonicMs)
     this.#lacks = lacksAfter(this.#lacks, passedMs)
     const quietMs = this.#rot.quietMs + passedMs
     this.#rot = this.#rot.blocks > 0 && quietMs < problemLimits.rotMs ? { ...this.#rot, quietMs } : emptyState.rot
     for (const peer of this.#reported.keys()) if (!others.some((one) => one.peer === peer)) this.#reported.delete(peer)
-    if (this.#lookout.signature === before) return
+    if (this.#tracker.signature === before) return
     this.#copies.checkSoon()
     this.#wake()
   }
@@ -291,7 +292,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const names = this.#deps.online()?.machines.names ?? new Map<PeerId, string>()
     const uses = Map.groupBy(names.values(), (name) => name)
     return this.#others().map(({ peer, presence, trouble }) => {
-      const [name = peer, absence] = [names.get(peer), this.#lookout.absenceOf(peer)]
+      const [name = peer, absence] = [names.get(peer), this.#tracker.absenceOf(peer)]
       return {
         ...{ peer, presence, trouble, name: uses.get(name)?.length === 1 ? name : peer },
         watchedMs: absence.watchedMs,
@@ -306,8 +307,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     if (online?.components.members.standing !== 'member') return true
     const { isOffline, waiting, folders } = await this.safety(online, { signal })
     // A copy that is being made may yet fail.
-    const isOpen = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
-    return isOffline === true || (this.#lacks.length === 0 && !isOpen)
+    const isUnsettled = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
+    return isOffline === true || (this.#lacks.length === 0 && !isUnsettled)
   }
 
   #share(problems: readonly Problem[], isComplete: boolean): void {
@@ -327,25 +328,25 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return { problems: this.#own, absences: this.#machines().filter(({ peer }) => away.has(peer)) }
   }
 
-  #hear(from: PeerId, { problems, absences }: Report): void {
+  #onReport(from: PeerId, { problems, absences }: Report): void {
     this.#observe()
     if (problems?.length) this.#reported.set(from, problems.filter(isKnownKind))
     else if (problems) this.#reported.delete(from)
-    for (const { peer, ...told } of absences) this.#lookout.hear(peer, told, this.#deps.clock.nowMs())
+    for (const { peer, ...told } of absences) this.#tracker.mergeReport(peer, told, this.#deps.clock.nowMs())
     this.#wake()
   }
 
   /** Changes when the state must be saved at once. */
   get #signature(): string {
-    // Every new file lacks copies for a moment.
+    // Short-lived lacks do not force a save, since every new file lacks copies for a moment.
     const lacks = this.#lacks.flatMap(({ problem, lastedMs }) => (lastedMs > problemLimits.saveMs ? problem.id : []))
-    return JSON.stringify([this.#lookout.signature, lacks, this.#rot.blocks > 0, [...this.#listed]])
+    return JSON.stringify([this.#tracker.signature, lacks, this.#rot.blocks > 0, [...this.#listed]])
   }
 
   async #save(): Promise<void> {
     this.#saved = { signature: this.#signature, atMs: this.#deps.clock.monotonicMs() }
     await this.#row.write({
-      ...this.#lookout.state,
+      ...this.#tracker.state,
       lacks: this.#lacks.map(({ problem: { folder, outside, isPrivate = false, finding: _, ...rest }, ...times }) => ({
         ...times,
         problem: { ...rest, folder, outside, isPrivate },

@@ -1,5 +1,5 @@
-// Events that somebody should know of, and that are no lasting problem. Each raises one alert and is shown by `status` for a week,
-// counted from when this machine first saw it: whoever caused it chooses its date.
+// One-time events that the user should know about. Each raises one alert and is shown by `status` for a week. The week
+// starts when this machine first sees the event, because its author could backdate it.
 import { list, message, row } from '../../../core/shapes.ts'
 import { milliseconds, refuseStored, words } from './formats.ts'
 import { problemLimits } from './limits.ts'
@@ -11,7 +11,7 @@ const format = message(seen, { refuse: refuseStored })
 
 export class Notices {
   readonly #row: StoredRow<ReturnType<typeof format.decode>>
-  /** By ID, a wall time. */
+  /** Maps each event's ID to the wall time at which this machine first saw it. */
   readonly #seen: Map<string, number>
 
   constructor(deps: ConstructorParameters<typeof StoredRow>[0]) {
@@ -24,7 +24,7 @@ export class Notices {
     return events.filter(isRecent).slice(-problemLimits.problemsMax)
   }
 
-  /** Passes the new ones to `announce`, before they are stored as seen. */
+  /** Passes the events not seen before to `announce`, and then stores them as seen. */
   async update(events: readonly Problem[], nowMs: number, announce: (news: Problem[]) => Promise<void>): Promise<void> {
     const news = events.filter(({ id }) => !this.#seen.has(id))
     if (news.length === 0) return

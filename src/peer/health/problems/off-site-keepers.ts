@@ -1,13 +1,14 @@
-// Which machines the house relies on for its off-site copies, and which of them have stopped without an admin's wish. Pure.
+// Determines which machines keep the off-site copies, and which have stopped without an admin's request. Pure.
+
+import { siteOf, sitesOf } from '../../../content/pins/safety/sites.ts'
 import type { RingMember } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { siteOf, sitesOf } from '../../../content/pins/safety/sites.ts'
 
 export interface Keeper {
   peer: PeerId
   name: string
   site: string
-  /** Of its last claim with which it gave space there. */
+  /** The incarnation (a counter) of the last claim in which the machine offered space in that zone (`site`). */
   incarnation: number
 }
 
@@ -16,11 +17,11 @@ export interface KeeperFacts {
   members: readonly (RingMember & Pick<Keeper, 'name' | 'incarnation'>)[]
   /** True for another machine that is or was a member without being an admin, and that no admin has removed. */
   isGuest(peer: PeerId): boolean
-  /** Storage machines keep nothing else. */
+  /** Storage machines count only if this is true, since they keep only private folders. */
   hasPrivateFolders: boolean
 }
 
-/** `hasEnded`: the cluster has no second site any more, and these machines provided it. */
+/** Updates the off-site keepers. With `hasEnded`, there is no second zone any more, and `keepers` had provided it. */
 export function keepersAfter(
   before: readonly Keeper[],
   { members, isGuest, hasPrivateFolders }: KeeperFacts,

@@ -1,21 +1,22 @@
-// A problem, and its two wordings: one for the user of this machine, and one that may leave it.
+// Defines a problem and its two wordings: a detailed one for this machine's user, and one without private names for
+// alerts and other members.
 import type { ProblemInfo, ProblemKind } from '../../../api/alerts.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Finding } from '../findings/causes.ts'
 
 export interface Problem extends Trouble {
-  /** Unique in the list, and the same while the problem lasts. */
+  /** Unique among the current problems, and stable while the problem lasts. */
   id: string
   kind: ProblemKind
-  /** The machine that it concerns. With this machine's ID, the other members are told of it. */
+  /** The machine that it concerns. Problems that carry this machine's ID are reported to the other members. */
   peer?: PeerId | undefined
   folder?: string | undefined
   /** Replaces `what` and `mend` in alerts and for other members. Required if those may name a file or a private folder. */
   outside?: Trouble | undefined
-  /** Its folder must not be named outside. */
+  /** Its folder must not be named in alerts or to other members. */
   isPrivate?: boolean | undefined
-  /** The finding of this machine that it states in the same words. */
+  /** The local finding that has the same message, so that the two are not both shown. */
   finding?: Pick<Finding, 'cause' | 'folder'> | undefined
 }
 
@@ -25,8 +26,8 @@ export interface FolderName {
 }
 
 /**
- * The part of a problem that concerns a folder. `summary` words it for the outside, and gets "the folder NAME" or "a private folder".
- * `isHarmless`: the details name no file, so those of a plain folder may leave the machine.
+ * Builds the texts of a problem about a folder. `summary` makes the text for alerts and other members from "the folder
+ * NAME" or "a private folder". `isHarmless`: the details name no file, so for a plain folder they may leave the machine.
  */
 export function inFolder(
   { name, isPrivate }: FolderName,
@@ -45,7 +46,7 @@ export function forOutside({ id, kind, peer, folder, isPrivate, outside, what, m
   return { id, kind, peer, folder: isPrivate ? undefined : folder, ...(outside ?? { what, mend }) }
 }
 
-/** For a reader who is not at the machine that has the problem. */
+/** Prefixes both texts with the machine's name, for display on another machine. */
 export function onMachine({ what, mend }: Trouble, name: string): Trouble {
   return { what: `on ${name}, ${what}`, mend: `on ${name}, ${mend}` }
 }

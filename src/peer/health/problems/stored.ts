@@ -1,4 +1,5 @@
-// One row of state that must never stop its owner: a full disk is exactly when an alert has to go out.
+// Stores one value in the `problems` table, and logs errors instead of throwing them: a full disk is exactly when an
+// alert must be sent.
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Table } from '../../../core/ports.ts'

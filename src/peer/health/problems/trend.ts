@@ -1,4 +1,4 @@
-// When a disk will be full. Pure.
+// Estimates when a disk will be full, from past measurements of its free space. Pure.
 const halfMs = 2 * 24 * 3_600_000
 
 interface Reading {
@@ -7,8 +7,8 @@ interface Reading {
 }
 
 /**
- * By the slower of two consecutive periods of at least two days, so that one large import predicts nothing. Undefined unless the disk
- * has filled in both. `earlier` is oldest first.
+ * Uses the slower fill rate of two consecutive periods of at least two days, so that one large import causes no
+ * warning. Undefined unless free space shrank in both. `earlier` is oldest first.
  */
 export function fullInMs(earlier: readonly Reading[], now: Reading): number | undefined {
   const middle = earlier.findLast(({ atMs }) => atMs <= now.atMs - halfMs)

@@ -1,12 +1,19 @@
-// The findings of the risk report: what the loss of a machine or zone means for records and rights, and the sum of it all. Pure.
-// src/content/pins/safety/exposure.ts decides it for content.
+// Builds the risk report's findings about records and rights, and derives the verdict from all findings. Pure.
+// src/content/pins/safety/exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
 import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import { distinct, type Exposure, type Level, levels, proven, type Scenario } from '../../../content/pins/safety/exposure.ts'
+import {
+  distinct,
+  type Exposure,
+  type Level,
+  levels,
+  proven,
+  type Scenario,
+} from '../../../content/pins/safety/exposure.ts'
 import type { RecordCopy } from '../../../content/records/types.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { riskLimits } from './limits.ts'
 
-/** `copies`: the members that have just sent the record. An outdated version is no copy. */
+/** Whether a current copy of a record survives. `copies` lists the members that have just sent the record. */
 export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silent }: Scenario): Exposure {
   if (copies.some(({ peer, isCurrent }) => isCurrent && !targets.has(peer))) return proven
   const obstacles = [...silent].flatMap((peerId): Obstacle[] =>
@@ -15,19 +22,21 @@ export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silen
   return { level: obstacles.length > 0 ? levels.unknown : levels.loss, obstacles }
 }
 
-/** Content whose record is lost may be found again, or may not. */
+/** Caps the exposure of a record at `unknown`: content whose record is lost may or may not be found again. */
 export function untracked({ level, obstacles }: Exposure): Exposure {
   return level === levels.proven ? proven : { level: levels.unknown, obstacles }
 }
 
-/** Whether a finding about records adds nothing to those about content: there is a loss, or the same machines are missing. */
+/** Whether a finding about records is redundant: `content` already reports a loss, or names all of its machines. */
 export function repeats({ obstacles }: RiskFinding, content: readonly RiskFinding[]): boolean {
   const named = new Set(content.flatMap((one) => one.obstacles.map(({ peerId }) => peerId)))
   const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => named.has(peerId))
   return isNamed || content.some(({ severity }) => severity === 'loss')
 }
 
-/** `heirs`: the other machines with the same right. If none of them is here, they may all be dead already. */
+/**
+ * Reports an unknown risk if all `heirs`, the surviving readers or admins, are absent: they may all be lost already.
+ */
 export function absentHeirs(
   kind: 'soleReader' | 'soleAdmin',
   heirs: readonly PeerId[],
@@ -45,8 +54,8 @@ export function findingOf(
   return { kind, severity, count: 0, bytes: 0, items: [], obstacles: [], ...details }
 }
 
-/** Sums up exposed things of one kind, as one finding for each severity. */
-export class Tally {
+/** Accumulates the items of one kind that are at risk into one finding per severity. */
+export class RiskTally {
   readonly #kind: RiskFinding['kind']
   readonly #found = new Map<Level, RiskFinding>()
 

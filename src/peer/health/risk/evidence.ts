@@ -1,13 +1,13 @@
-// Collects evidence for the risk report from the other members: who has which record, and what the drivers know of the copies.
-// decide.ts says what it means.
+// Collects evidence for the risk report from the other members: which of them store each record, and what the
+// coordinators know about the copies. decide.ts evaluates it.
 import type { Abortable } from '../../../base/abort.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from '../../../content/pins/safety/exposure.ts'
 import type { GroupState } from '../../../content/pins/safety/verdict.ts'
 import type { Records } from '../../../content/records/records.ts'
 import type { Found, RecordCopy } from '../../../content/records/types.ts'
+import type { PeerId } from '../../../core/peer.ts'
 
 export interface Check extends Scenario {
   self: PeerId
@@ -22,7 +22,7 @@ export interface ListedRecord extends Found {
   copies: readonly RecordCopy[]
 }
 
-/** Asks every member, and adds those that do not answer to `silent`. */
+/** Lists the records under `prefix` from all members, and adds members that do not answer to `check.silent`. */
 export async function* recordsBelow(records: Records, prefix: string, check: Check): AsyncGenerator<ListedRecord> {
   for (let after: string | undefined = ''; after !== undefined; ) {
     const options = { after, r: 'one', withCopies: true, signal: check.signal } as const
@@ -40,7 +40,7 @@ export function wantedPin(record: Found): Pin | undefined {
   return pin && isWanted(pin) ? pin : undefined
 }
 
-/** The drivers' reports on groups or whole pins, by key. */
+/** The coordinators' reports on groups or whole pins, by key. */
 export function statesOf(
   groups: Pool['groups'],
   known: Iterable<readonly [key: string, pin: Pin | undefined]>,
@@ -49,16 +49,22 @@ export function statesOf(
   return groups.states(new Map(Array.from(known, ([key, pin]) => [key, isGroup(pin) ? pin : undefined])), options)
 }
 
-/** `keepers`: see CopyEvidence. `involved`: machines that may have blocks although the record does not say so. */
+/**
+ * Whether a group or pin survives the assumed loss. `keepers`: see `CopyEvidence`. `involved`: machines that may have
+ * blocks although the record does not say so.
+ */
 export function exposureOfState(
   { pin, report, isBehind = false }: GroupState,
   check: Check,
   { keepers = [], involved = [] }: { keepers?: readonly PeerId[]; involved?: readonly PeerId[] } = {},
 ): Exposure {
-  const { group, label, holders = [], wishes = [] }: Partial<Pin> = pin ?? {}
+  const { group, label, holders = [], pinRequests = [] }: Partial<Pin> = pin ?? {}
   if (group?.blocks === 0) return { level: levels.proven, obstacles: [] }
   const { preferred = [], excluded = [] } = group?.placement ?? {}
-  const writers = [...wishes.flatMap(({ by, offload }) => (offload ? [] : [by])), ...(group && label ? [label.by] : [])]
+  const writers = [
+    ...pinRequests.flatMap(({ by, offload }) => (offload ? [] : [by])),
+    ...(group && label ? [label.by] : []),
+  ]
   const evidence = {
     holders: report?.holders.filter(({ peer }) => check.isMember(peer)),
     isBehind,

@@ -5,16 +5,23 @@ import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { codecs, impliedBytes } from '../../../core/block.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
+import {
+  distinct,
+  type Exposure,
+  type Level,
+  levelOfWrite,
+  levels,
+  worstOf,
+} from '../../../content/pins/safety/exposure.ts'
+import type { GroupState } from '../../../content/pins/safety/verdict.ts'
+import { codecs, impliedBytes } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from '../../../content/pins/safety/exposure.ts'
-import type { GroupState } from '../../../content/pins/safety/verdict.ts'
 import type { Remainder } from '../../operations/barrier.ts'
-import { findingOf, Tally } from './decide.ts'
+import { findingOf, RiskTally } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
 
 export interface FolderCheck extends Check {
@@ -22,13 +29,13 @@ export interface FolderCheck extends Check {
   isZone: boolean
   /** 0 for a member that is online. */
   awayMs(peer: PeerId): number
-  /** Folders are held whole while a member runs a release without groups. */
+  /** True if a member runs a potluck version without groups. Folders are then replicated whole. */
   hasOutdatedMembers: boolean
 }
 
 type Judged = GroupState & Exposure
 
-/** A directory that the barrier has not scanned. What a scan leaves behind is in the list of findings. */
+/** Reports a directory whose scan failed or has not finished. Files that a scan skips have their own findings. */
 export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFinding[] {
   const [{ state }, failed] = [folder.disk.status(), unscanned.find((one) => one.folder === folder)]
   if (folder.options.path === undefined || state === 'paused' || (!failed && state !== 'scanning')) return []
@@ -37,7 +44,7 @@ export function scanRisk(folder: OpenFolder, { unscanned }: Remainder): RiskFind
 }
 
 export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promise<RiskFinding[]> {
-  // Before the groups are read, which then include at least this state.
+  // Read the state before the groups, so that the groups cover at least this state.
   const { cid, state } = folder.state
   if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
   const { states, isComplete } = await folder.replication.set.survey(check)
@@ -51,11 +58,11 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
 
   const levelOf = await blockLevels(folder, groups, check)
   const index = groups.filter(({ pin }) => pin?.group.kind === 'index')
-  // Without any part of the file list, no file can be found.
+  // A file is no safer than the safest index group: if all of the file list is lost, no file can be found.
   const floor = (index.length > 0 ? Math.min(...index.map(({ level }) => level)) : levelOf(cid)) as Level
   const obstacles = distinct([...all.obstacles, ...leanMachines(folder, check)])
   const lastSeenMs = lastSeenOf(folder, all.obstacles, check)
-  const [files, versions] = [new Tally('files'), new Tally('versions')]
+  const [files, versions] = [new RiskTally('files'), new RiskTally('versions')]
   for await (const entry of keptIn(folder.state.nodes, state, new Breaks(check.clock), check)) {
     const ofBlocks = floor === levels.loss ? floor : await levelOfContent(folder, entry.cid, levelOf, check)
     const level = levelOfWrite(Math.max(floor, ofBlocks) as Level, { atMs: entry.atMs, lastSeenMs })
@@ -67,7 +74,7 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
 }
 
-/** A block is as safe as the safest group that lists it. */
+/** Returns a function that gives a block's risk level, which is that of the safest group that lists it. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
   const listed = await folder.replication.set.levels(groups, check)
   const isSelf = isOnlyThisMachine(check)
@@ -107,7 +114,7 @@ function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): 
   )
 }
 
-/** When the last machine that could have a copy went offline; infinite if one is online, or if that cannot be told. */
+/** When the last machine that could have a copy went offline; infinite if one is online, or if the time is unknown. */
 function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
   if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
   const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))

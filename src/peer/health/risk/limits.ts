@@ -2,10 +2,10 @@
 export const riskLimits = {
   /** Paths or names in one finding: enough to recognize what is affected, and the report stays small. */
   itemsMax: 100,
-  /** A scan of sizes and times that takes longer is busy reading new files. */
+  /** The timeout for scanning local folders. A scan that takes longer is reading new files, not just their metadata. */
   scanMs: 20_000,
-  /** For the walk over one folder, which may have to fetch its file list. */
+  /** The timeout for walking one folder, which may have to fetch its file list. */
   folderMs: 120_000,
-  /** For the report of another machine of the zone. */
+  /** The timeout for the report of another machine in the zone. */
   remoteMs: 150_000,
 } as const

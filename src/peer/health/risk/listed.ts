@@ -1,14 +1,15 @@
-// Joins what the risk report has found for each file with the list of findings, so that it never says less than `status`. Pure.
+// Merges the findings that `status` shows (`listed`) into the risk report's own per-file results (`detailed`), so that
+// the report does not miss a risk that `status` knows. Findings that the results already cover are skipped. Pure.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import { distinct } from '../../../content/pins/safety/exposure.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import type { Finding } from '../findings/causes.ts'
 import { risksOf } from '../findings/views.ts'
 
 interface Loss {
   targets: ReadonlySet<PeerId>
   isSelfLost: boolean
-  /** Another machine of the zone asks, and sees for itself which files cannot be read. */
+  /** The report is for another machine of the zone, which detects unreadable files itself. */
   isOwnPart: boolean
 }
 
@@ -33,7 +34,7 @@ export function withListed(detailed: readonly RiskFinding[], listed: readonly Fi
   return all
 }
 
-/** Files that are only on a machine that is away are usually found in both ways. */
+/** Whether a per-file finding already includes the unreadable files, as is usual if only an absent machine has them. */
 function covers({ kind, folder, items, severity }: RiskFinding, unreadable: RiskFinding): boolean {
   if (severity !== 'loss' && unreadable.severity === 'loss') return false
   if (kind === 'pins') return items.some((item) => item.startsWith(unreadable.folder!))

@@ -5,25 +5,25 @@ import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
-import { definitionOf, folderPrefix } from '../../../folders/registry/definitions.ts'
-import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { readersOf } from '../../../folders/private/access.ts'
-import type { Components } from '../../node/assemble.ts'
-import { hasMetNobody, requireMember } from '../../node/membership.ts'
-import type { Online } from '../../node/online.ts'
 import { groupPrefix, isOfPin, keysOfSet, setOfKey } from '../../../content/pins/group-keys.ts'
 import { type Pin, pinKey, pinPrefix } from '../../../content/pins/pin.ts'
 import { type Exposure, levels, worstOf } from '../../../content/pins/safety/exposure.ts'
-import { takeIn } from '../../operations/barrier.ts'
-import { findingsOf } from '../findings/list.ts'
-import { wayBack } from '../../kits/papers.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import { times } from '../../../core/times.ts'
+import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { readersOf } from '../../../folders/private/access.ts'
+import { definitionOf, folderPrefix } from '../../../folders/registry/definitions.ts'
+import { recoverabilityOf } from '../../kits/papers.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import { localRisks } from '../../mounts/reports.ts'
+import type { Components } from '../../node/assemble.ts'
+import { hasMetNobody, requireMember } from '../../node/membership.ts'
+import type { Online } from '../../node/online.ts'
+import { commitPending } from '../../operations/barrier.ts'
+import { findingsOf } from '../findings/list.ts'
 import { exclusionOf } from '../problems/evidence.ts'
 import type { SafetyFacts } from '../safety.ts'
-import { absentHeirs, conclude, exposureOfRecord, findingOf, repeats, Tally, untracked } from './decide.ts'
+import { absentHeirs, conclude, exposureOfRecord, findingOf, RiskTally, repeats, untracked } from './decide.ts'
 import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
 import { contentRisk, type FolderCheck, scanRisk } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
@@ -53,7 +53,7 @@ export interface RiskQuestion {
   hasLostCatalog: boolean
   mounts: Pick<Mounts, 'flush'>
   safety: (options: Abortable) => Promise<SafetyFacts>
-  /** Another machine of the zone asks, and sees to the others itself. */
+  /** The report is for another machine of the zone, which queries the zone's remaining machines itself. */
   isOwnPart?: boolean
   clock: Clock
   signal: AbortSignal
@@ -71,28 +71,29 @@ export async function riskReport(
   const { peers, zone } = subjectOf(online, { machine, zone: asked })
   const [target, targets] = [peers[0]!, new Set(peers)]
   const at = new Date(clock.nowMs()).toISOString()
+  const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state !== 'left')
+  const isCutOff = !hasMetNobody(components) && others.every(({ liveness }) => liveness === 'dead')
   const check: FolderCheck = {
     ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
-    isAlone:
-      !hasMetNobody(components) && members.members().every(({ peer, state }) => targets.has(peer) || state === 'left'),
+    offline: isCutOff ? others.map(({ peer }) => peer) : undefined,
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
-    // The readable pins do not know a storage machine, and would say that it has left.
+    // Ask the vault about a storage machine. The unencrypted pins do not know it, and would report that it has left.
     awayMs: (peer) => ((ledger.roleOf(peer) === 'storage' && components.vault()?.pins) || pins).awayMs(peer),
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
   const isStorage = ledger.roleOf(self) === 'storage'
   const own = (targets.has(self) && online.folders?.all()) || []
   const scope = { folders: own, mounts: targets.has(self) ? 'all' : 'none', scanMs: riskLimits.scanMs, signal } as const
-  const left = await takeIn({ mounts: () => mounts, clock }, scope)
+  const left = await commitPending({ mounts: () => mounts, clock }, scope)
   const scans = [...(await localRisks(left.mounts)), ...own.flatMap((one) => scanRisk(one, left))]
-  // It runs beside the rest, since both wait for members that do not answer.
+  // Run this concurrently with the checks below, since both wait for members that do not answer.
   const facts = safety(check)
   facts.catch(() => {})
-  const records = new Tally('records')
+  const records = new RiskTally('records')
   const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
   const named = isStorage ? none : await nameRisk(components, records, check, replaced)
   const pinned = isStorage ? none : await pinRisk(components, records, check)
-  // Each record is on `copies` members, so fewer silent ones hide none.
+  // Each record is on `copies` members, so a record can be missed only if at least that many did not answer.
   const hidden = check.silent.size >= copies ? [...check.silent] : []
   const vault = components.vault()
   const plain = isStorage ? [] : await folderSets(components, check, { records, replaced })
@@ -100,7 +101,7 @@ export async function riskReport(
   const folders = await folderRisk(online, sets, check)
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
-  // Other members may know what it kept, but not what only its catalog listed.
+  // Always report a lost catalog: other members cannot know about content that only this machine's catalog listed.
   if (hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
@@ -125,14 +126,17 @@ export async function riskReport(
   }
 }
 
-/** Also adds the definitions and heads of plain folders to `records`, except of those that have ended or are `replaced`. */
+/**
+ * The risk to names. Also adds the definitions and heads of plain folders to `records`, except the definitions of most
+ * ended folders and the heads of folders that were `replaced` by private ones.
+ */
 async function nameRisk(
   circle: Components,
-  records: Tally,
+  records: RiskTally,
   check: Check,
   replaced: readonly string[],
 ): Promise<Section> {
-  const names = new Tally('names')
+  const names = new RiskTally('names')
   let checked = 0
   for await (const { key, copies } of recordsBelow(circle.records, 'name/', check)) {
     checked++
@@ -152,22 +156,22 @@ async function nameRisk(
   return { checked, findings: names.findings }
 }
 
-async function pinRisk(components: Components, records: Tally, check: Check): Promise<Section> {
+async function pinRisk(components: Components, records: RiskTally, check: Check): Promise<Section> {
   const known = new Set<string>()
   const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
   for await (const found of recordsBelow(components.records, pinPrefix, check)) {
     known.add(found.key)
     const pin = wantedPin(found)
-    // A series holds the states of a folder, which is checked as such.
+    // A pin with a `series` holds the states of a folder, which `folderRisk` checks.
     if (!pin || pin.series) continue
     const keys = pin.set ? keysOfSet(pin.set) : [found.key]
     wanted.push({ pin, keys, record: exposureOfRecord(found.copies, check) })
   }
   const asked = wanted.flatMap(({ keys }) => keys.map((key) => [key, undefined] as const))
   const states = new Map((await statesOf(components.pins.pool.groups, asked, check)).map((one) => [one.key, one]))
-  const pins = new Tally('pins')
+  const pins = new RiskTally('pins')
   for (const { pin, keys, record } of wanted) {
-    const keepers = pin.wishes.flatMap(({ by, offload }) => (offload ? [] : [by]))
+    const keepers = pin.pinRequests.flatMap(({ by, offload }) => (offload ? [] : [by]))
     const exposure = worstOf(keys.map((key) => exposureOfState(states.get(key)!, check, { keepers })))
     const label = pin.label?.name === undefined ? pin.cid : `${pin.label.name} (${pin.cid})`
     pins.add(exposure, label, pin.sizeBytes)
@@ -180,11 +184,11 @@ async function pinRisk(components: Components, records: Tally, check: Check): Pr
   return { checked: wanted.length + local.length, findings: pins.findings }
 }
 
-/** By folder ID. `records` gets the groups whose record is on the target alone. */
+/** The exposure of each folder's groups, by folder ID. Adds the groups whose record would be lost to `records`. */
 async function folderSets(
   circle: Circle,
   check: Check,
-  { records, replaced = [] }: { records?: Tally; replaced?: readonly string[] } = {},
+  { records, replaced = [] }: { records?: RiskTally; replaced?: readonly string[] } = {},
 ): Promise<Map<string, GroupSet>> {
   const known = new Map<string, Pin>()
   for await (const found of recordsBelow(circle.records, groupPrefix, check)) {
@@ -208,7 +212,7 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
   const all = await foldersOf(online, check)
   const soleReads = ledger.soleReaderOf(...check.targets)
   const readerRisk = async (id: string): Promise<RiskFinding[]> => {
-    if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await wayBack(online, id, check))]
+    if (soleReads.includes(id)) return [findingOf('soleReader', 'loss', await recoverabilityOf(online, id, check))]
     const readers = readersOf(components, id)
     const heirs = readers.flatMap(({ peer }) => (check.targets.has(peer) ? [] : [peer]))
     return heirs.length < readers.length ? absentHeirs('soleReader', heirs, isAbsent(components.members, check)) : []
@@ -234,7 +238,7 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
     findings.push(...[...content, ...ofReaders].map((one) => ({ ...one, folder: name })))
   }
   const readable = new Set(all.flatMap(({ ids, open }) => (open?.access === 'none' ? [] : ids)))
-  const encrypted = new Tally('encrypted')
+  const encrypted = new RiskTally('encrypted')
   const sealed = [...sets].filter(([id]) => !readable.has(id) && ledger.state.folders.has(id))
   for (const [id, set] of sealed) {
     encrypted.add(set, undefined, set.exposedBytes)
@@ -251,7 +255,7 @@ function onlyStorage({ members, ledger }: Components, { targets }: Check): Obsta
     : []
 }
 
-/** Those that are open here, and the others that this machine can read. */
+/** The folders that are open here, and the others that this machine can read. */
 async function foldersOf(
   { folders, components: { ledger } }: Online,
   { self, signal }: Check,
@@ -268,14 +272,14 @@ function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[]
     .members()
     .flatMap(({ peer, state }) => (!check.targets.has(peer) && state === 'joined' ? [peer] : []))
   const admins = others.filter((peer) => ledger.roleOf(peer) === 'admin')
-  // Where all are admins, whoever survives is one.
+  // There is no risk if no admin would be lost, or if all survivors are admins.
   if (![...check.targets].some((peer) => ledger.roleOf(peer) === 'admin') || admins.length === others.length) return []
   return admins.length === 0
     ? [findingOf('soleAdmin', 'access')]
     : absentHeirs('soleAdmin', admins, isAbsent(members, check))
 }
 
-/** A member that stores no records is never asked for any, so its silence goes unnoticed. */
+/** Also checks liveness: a member that stores no records is never queried, so it never appears in `silent`. */
 function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
   return (peer) => peer !== self && (silent.has(peer) || members.member(peer)?.liveness !== 'alive')
 }

@@ -1,11 +1,11 @@
 // What a risk report is about: this machine, another member, or all machines of a zone.
-// A name means a machine if there is one, as it did before zones could be asked for.
+// A name that matches both a machine and a zone means the machine.
 import { codeOf } from '../../../base/errors.ts'
+import { siteOf, siteOfZone } from '../../../content/pins/safety/sites.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { NodeError } from '../../home/errors.ts'
 import { memberNamed } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
-import { siteOf, siteOfZone } from '../../../content/pins/safety/sites.ts'
 
 export interface Subject {
   /** This machine comes first if it is among them. */
@@ -13,7 +13,7 @@ export interface Subject {
   zone?: string
 }
 
-/** Throws REF_NOT_FOUND, and REQUEST_INVALID if the name is not unique or both are given. */
+/** Throws REF_NOT_FOUND, and REQUEST_INVALID if the name is ambiguous or both a machine and a zone are given. */
 export function subjectOf(
   online: Pick<Online, 'components' | 'machines'>,
   { machine, zone }: { machine: string | undefined; zone: string | undefined },
@@ -37,7 +37,7 @@ export function subjectOf(
   }
 }
 
-/** A storage machine whose zone has no name may stand anywhere, so it is lost with every zone. */
+/** The machines of a zone. A storage machine with an unnamed zone could be anywhere, so it counts in every zone. */
 export function zoneNamed({ components }: Pick<Online, 'components'>, name: string): Subject | undefined {
   const { members, ledger } = components
   const present = members.members().filter(({ state }) => state !== 'left')

@@ -1,5 +1,5 @@
 // The operation behind `potluck role`: finds the machine, checks that nothing would be lost, and assigns the role.
-// Also what a machine reports when it has no role.
+// It also builds the problem that a machine reports when it has no role.
 import type { RoleChanged } from '../../../api/cluster.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Trouble } from '../../../core/member.ts'

@@ -1,18 +1,18 @@
 // The limits and times of tickets, each with its reason.
-// Those of the connection over which a ticket is redeemed are in src/net/door.
+// Those of the connection over which a ticket is redeemed are in src/network/p2p/door.
 
 export const ticketLimits = {
-  /** Tickets that an issuer stores. Every plain `invite` adds one, and only `rotate` ends those. */
+  /** The most tickets that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */
   storedMax: 4_096,
-  /** For how long a ticket that has ended is remembered, so that a late attempt is told why it fails. */
+  /** How long a ticket is remembered after it has ended, so that a late attempt can be refused with the reason. */
   rememberMs: 30 * 86_400_000,
-  /** The default life of a ticket that grants folders: enough to set up a laptop, and soon harmless in a mailbox. */
+  /** Default lifetime of a ticket that grants folders: enough to set up a laptop, while one in an old email is void. */
   grantingMs: 2 * 86_400_000,
-  /** A token, a PeerId and a signature. */
+  /** A request contains only a token, a PeerId and a signature. */
   requestBytesMax: 512,
-  /** The whole ledger, which is some kilobytes in most clusters. */
+  /** An answer contains the whole ledger, which is a few kilobytes in most clusters. */
   answerBytesMax: 64 * 1024 * 1024,
-  /** The issuer may have to tell the connected machines and replace the secret before it answers. */
+  /** Timeout of a redemption. The issuer may first have to notify the connected machines and replace the secret. */
   redeemMs: 60_000,
   /** Redemptions through a relay that one connection may have open. */
   streamsMax: 2,

@@ -1,15 +1,15 @@
-// What a home would lose by joining another cluster, or by joining as a storage machine. It reads the store directly, so that it
-// works without a running peer.
+// Refuses a join if this peer would lose access to content by joining another cluster, or by becoming a storage
+// machine. The checks read the store directly, so that they work without a running peer.
 
 import type { Abortable } from '../../../base/abort.ts'
+import { indexRow } from '../../../content/records/rows.ts'
+import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { openRows } from '../../../folders/registry/open-rows.ts'
+import type { Ledger } from '../../../network/rights/ledger.ts'
 import { NodeError } from '../../home/errors.ts'
 import { clusterTables } from '../../home/tables.ts'
-import { indexRow } from '../../../content/records/rows.ts'
-import type { Ledger } from '../../../network/rights/ledger.ts'
-import type { Store } from '../../../content/store/open.ts'
 import { countSoleReads } from './role-checks.ts'
 
 /** A storage machine can neither read nor replicate plain content. Throws IN_CLUSTER if this home has any. */
@@ -36,7 +36,7 @@ export interface OwnLedger {
   folders: AllFolders | undefined
 }
 
-/** The keys of private folders are in the ledger, which stays with its cluster. Throws IN_CLUSTER. */
+/** Throws IN_CLUSTER if only this machine reads some private folder: its keys stay in the old cluster's ledger. */
 export async function requireNoPrivateFolders(own: OwnLedger | undefined, options: Abortable): Promise<void> {
   if (!own || (await countSoleReads(own, own.self, options)) === 0) return
   throw new NodeError(

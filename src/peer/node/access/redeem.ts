@@ -1,5 +1,5 @@
-// The joining machine's side of a ticket: reaches the issuer and gets the key for its role and the ledger. It changes nothing
-// in the home.
+// The joining machine's side of a ticket: reaches the issuer and gets the key for its role and the ledger. It changes
+// nothing in the home.
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -9,7 +9,6 @@ import type { Random } from '../../../base/random.ts'
 import { Scope } from '../../../base/scope.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Channel, Signer, Table } from '../../../core/ports.ts'
-import { NodeError } from '../../home/errors.ts'
 import { parseAddress, peerOfAddress, relayOfAddress } from '../../../network/p2p/addresses.ts'
 import { knock, knockThrough } from '../../../network/p2p/door/knock.ts'
 import { NetError } from '../../../network/p2p/errors.ts'
@@ -19,6 +18,7 @@ import type { Ticket } from '../../../network/p2p/secrets/invite.ts'
 import { openRotation } from '../../../network/p2p/secrets/rotation-message.ts'
 import { keyOfRotation, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { Ed25519Signer } from '../../../network/p2p/signer.ts'
+import { NodeError } from '../../home/errors.ts'
 import { ticketLimits } from './limits.ts'
 import { redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
 import type { Refusal } from './ticket-rules.ts'
@@ -41,7 +41,10 @@ export function issuerOf({ addresses }: Ticket): PeerId {
   throw new NetError('INVITE_INVALID', 'this invite has no address of the machine that issued it; ask for a new one')
 }
 
-/** Undefined if this identity was forgotten, which does not use up the ticket. Throws INVITE_REFUSED, JOIN_UNREACHED. */
+/**
+ * Exchanges a ticket for the cluster's secrets and ledger. Returns undefined, without using up the ticket, if the
+ * cluster has forgotten this identity. Throws INVITE_REFUSED, JOIN_UNREACHED.
+ */
 export async function redeem(
   deps: RedeemDeps,
   ticket: Ticket,
@@ -52,7 +55,7 @@ export async function redeem(
   return await redeemOver(channel, ticket, { ...options, clock: deps.clock, signer: new Ed25519Signer(identity) })
 }
 
-/** The same, once the issuer is reached. */
+/** Like `redeem`, over a channel to the issuer that is already open. */
 export async function redeemOver(
   channel: Channel,
   ticket: Ticket,
@@ -107,7 +110,10 @@ async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, optio
   })
 }
 
-/** With a hub's rights and a temporary identity, so that a running peer of this home is not taken for a copy. */
+/**
+ * Reaches the issuer through a relay, with only a hub's rights. The identity is temporary, so that a peer running on
+ * this home directory is not mistaken for a clone.
+ */
 async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signal: AbortSignal): Promise<Channel> {
   const network = { kind: 'private', secrets: secretsOf({ kind: 'hub', bytes: ticket.networkKey! }) } as const
   const options = { identity: newIdentity(), listen: [], bootstrap: [], network, mdns: false }
@@ -116,7 +122,7 @@ async function openRelayed(deps: RedeemDeps, ticket: Ticket, scope: Scope, signa
   return await host.network.open(issuer, [ticketProtocol], { signal })
 }
 
-/** The temporary host keeps what it needs in memory. */
+/** A table that stores nothing. The temporary host keeps what it needs in memory. */
 const discardingTable: Table = { get: () => undefined, range: () => [], write: async () => {} }
 
 function unreached(errors: unknown[]): NodeError {

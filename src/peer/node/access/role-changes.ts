@@ -1,5 +1,5 @@
-// Changes of roles, with the rotations that they need: at the first use of roles, and whenever a machine becomes a storage
-// machine or stops being one. Each step is durable, and the worker finishes what a crash has interrupted.
+// Changes roles, and rotates the cluster secret when that is needed: at the first use of roles, and whenever a machine
+// becomes a storage machine or stops being one. Each step is durable, and the worker resumes a change after a crash.
 import type { Abortable } from '../../../base/abort.ts'
 import { Turns } from '../../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
@@ -7,13 +7,13 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { may, type Role, requireRight } from '../../../core/rights.ts'
 import { times } from '../../../core/times.ts'
-import { NodeError } from '../../home/errors.ts'
 import type { Members } from '../../../network/members/members.ts'
 import type { Rotated, Rotations } from '../../../network/p2p/secrets/rotation.ts'
 import { rotationOf } from '../../../network/p2p/secrets/rotation-message.ts'
 import { needsReplacing } from '../../../network/p2p/secrets/rotation-rights.ts'
 import type { Secrets } from '../../../network/p2p/secrets/secrets.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
+import { NodeError } from '../../home/errors.ts'
 
 export interface RoleChangesDeps {
   ledger: Ledger
@@ -26,7 +26,7 @@ export interface RoleChangesDeps {
   table: Table
 }
 
-/** Present from before a change that needs a rotation until that rotation is stored. */
+/** This row is written before a change that needs a rotation, and deleted once the rotation is stored. */
 const dueRow = 'roles/rotation-due'
 
 export class RoleChanges extends WakeableWorker implements AsyncDisposable {
@@ -42,12 +42,12 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     this.#stopListening = deps.ledger.onChange(() => this.wake())
   }
 
-  /** Starts to use roles, unless the cluster does. Returns the rotation, if one was needed. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  /** Enables roles if necessary. Returns the rotation, if one was needed. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   enable(options: Abortable = {}): Promise<Rotated | undefined> {
     return this.#inTurn(() => this.#enable(options))
   }
 
-  /** The same, and then gives a machine a role. `decide` runs after all earlier changes, and can throw to refuse this one. */
+  /** Like `enable`, then assigns a role. `decide` runs after all earlier changes, and can throw to refuse this one. */
   assign(peer: PeerId, decide: () => Role, options: Abortable = {}): Promise<Rotated | undefined> {
     const { ledger, table } = this.#deps
     return this.#inTurn(async () => {
@@ -68,7 +68,7 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     const { ledger, members, table } = this.#deps
     await this.#inTurn(async () => {
       if (!ledger.hasRoles || !this.#isAdmin) return
-      // Another admin started to use roles before it had heard that these were forgotten.
+      // A forgotten machine can have a role if another admin enabled roles before it learned of the removal.
       for (const peer of members.formerPeers()) if (ledger.roleOf(peer)) await ledger.assign(peer, 'forgotten')
       if (table.get(dueRow)) await this.#rotateIfNeeded({ signal })
     })
@@ -90,7 +90,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     requireRight(ledger, members.self, 'changeRoles')
     if (!ledger.hasRoles) {
       const held = secrets()
-      // As after the loss of its catalog. A second founding would claim that everybody is an admin.
+      // The cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a second
+      // time would make every machine an admin.
       if (held && rotationOf(held)?.roles)
         throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
       await requireUpgraded(options)

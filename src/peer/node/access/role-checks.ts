@@ -1,14 +1,15 @@
-// Refuses a change of role, or leaving, that would leave the cluster without an admin or without its only copy of something.
+// Refuses a change of role, or leaving, that would leave the cluster without an admin or without its only copy of
+// something.
 import type { Abortable } from '../../../base/abort.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Role } from '../../../core/rights.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
-import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import type { Components } from '../assemble.ts'
 
-type Cluster = Pick<Components, 'members' | 'ledger' | 'records'> & { folders: AllFolders | undefined }
+type Cluster = Pick<Components, 'members' | 'ledger' | 'records' | 'pins'> & { folders: AllFolders | undefined }
 
 const refused = (sentence: string): CoreError => new CoreError('ROLE_REFUSED', sentence)
 
@@ -20,7 +21,7 @@ export async function requireMayLeave(cluster: Cluster, options: Abortable): Pro
   await requireOtherReaders(cluster, members.self, options)
 }
 
-/** A forgotten machine cannot come back with its keys. Throws ROLE_REFUSED. */
+/** Throws ROLE_REFUSED if `peer` is a private folder's only reader: once forgotten, it cannot return with its keys. */
 export async function requireMayBeForgotten(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
   if ((await countSoleReads(cluster, peer, options)) === 0) return
   throw refused(
@@ -45,14 +46,14 @@ export async function requireMayBecome(
   await requireOtherHolders(cluster, peer, copies, options)
 }
 
-/** An admin that has never connected, or is leaving, does not count. */
+/** Throws if `peer` is the last admin. An admin that has never connected, or is leaving, does not count. */
 function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
   const admins = members.members().filter((one) => one.state === 'joined' && ledger.roleOf(one.peer) === 'admin')
   if (ledger.roleOf(peer) !== 'admin' || admins.some((admin) => admin.peer !== peer)) return
   throw refused(`${peer} is the last admin; make another machine an admin first with 'potluck role MACHINE admin'`)
 }
 
-/** How many private folders no other machine reads. Only a machine that has its keys can tell that a folder was removed. */
+/** Counts the private folders that only `peer` reads. Removed ones are skipped only if this machine has their keys. */
 export async function countSoleReads(
   { ledger, folders }: Pick<Cluster, 'ledger' | 'folders'>,
   peer: PeerId,
@@ -77,7 +78,7 @@ async function requireOtherReaders(cluster: Cluster, peer: PeerId, options: Abor
 }
 
 async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: number, options: Abortable): Promise<void> {
-  const { members, ledger, records } = cluster
+  const { members, ledger, records, pins } = cluster
   const others = members
     .members()
     .filter((one) => one.peer !== peer && one.state === 'joined' && ledger.roleOf(one.peer) !== 'storage')
@@ -85,22 +86,31 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
   const advice = "give another member room for a copy, or run 'potluck leave' there and invite it as a storage machine"
   if (owners === 0 && (members.member(peer)?.capacity ?? 0) > 0)
     throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
-  // A copy on an absent machine does not justify giving up this one.
+  // Only copies on machines that are online can replace the copy on `peer`.
   const readers = new Set(others.flatMap((one) => (one.liveness === 'alive' ? [one.peer] : [])))
   for (const prefix of [pinPrefix, groupPrefix])
     for (let after: string | undefined = prefix; after !== undefined; ) {
       const page: Awaited<ReturnType<Cluster['records']['list']>> = await records.list(prefix, { ...options, after })
       if (page.unreached.length > owners)
         throw refused(`cannot check what only ${peer} holds while ${page.unreached.join(', ')} do not answer`)
-      const pin = page.entries.map(pinOf).find((pin) => pin && isOnlyHolder(pin, peer, readers))
-      if (pin) throw refused(`${peer} is the only holder of ${describe(pin)} that is here; ${advice}`)
+      for (const entry of page.entries) {
+        const pin = pinOf(entry)
+        if (!pin || !isOnlyHolder(pin, peer, readers)) continue
+        const proven = await pins.provenHolders(entry.key, options)
+        if (proven.some((holder) => readers.has(holder))) continue
+        throw refused(`${peer} is the only holder of ${describe(pin)} that is here; ${advice}`)
+      }
       after = page.next
     }
 }
 
-function isOnlyHolder({ set, wishes, holders, proven = [] }: Pin, peer: PeerId, others: ReadonlySet<PeerId>): boolean {
-  const mayHold = [...holders, ...proven, ...wishes.map(({ by }) => by)].includes(peer)
-  return !set && wishes.length > 0 && mayHold && !proven.some((holder) => others.has(holder))
+function isOnlyHolder(
+  { set, pinRequests, holders, proven = [] }: Pin,
+  peer: PeerId,
+  others: ReadonlySet<PeerId>,
+): boolean {
+  const mayHold = [...holders, ...proven, ...pinRequests.map(({ by }) => by)].includes(peer)
+  return !set && pinRequests.length > 0 && mayHold && !proven.some((holder) => others.has(holder))
 }
 
 function describe({ group, label, cid }: Pin): string {

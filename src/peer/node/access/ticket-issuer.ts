@@ -1,5 +1,6 @@
-// Issues tickets and redeems them. A joining machine has no key yet, so it comes to the door, directly or forwarded by
-// a member, or through a relay with the network key from its ticket. No way is open while this machine has no ticket stored.
+// Issues tickets and redeems them. A joining machine has no cluster secret yet, so it connects to the door, directly or
+// forwarded by a member, or through a relay with the network key from its ticket. The handlers for these routes are
+// registered only once this machine has a stored ticket.
 
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -13,12 +14,17 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Channel, Table } from '../../../core/ports.ts'
 import { may, type Role } from '../../../core/rights.ts'
 import { times } from '../../../core/times.ts'
-import { NodeError } from '../../home/errors.ts'
 import type { Members } from '../../../network/members/members.ts'
 import { forwardedProtocol } from '../../../network/p2p/door/forward.ts'
 import { doorLimits } from '../../../network/p2p/door/limits.ts'
 import type { Host } from '../../../network/p2p/host.ts'
-import { clusterCharacters, encodeTicket, grantCharacters, type Ticket, tokenBytes } from '../../../network/p2p/secrets/invite.ts'
+import {
+  clusterCharacters,
+  encodeTicket,
+  grantCharacters,
+  type Ticket,
+  tokenBytes,
+} from '../../../network/p2p/secrets/invite.ts'
 import type { Rotated } from '../../../network/p2p/secrets/rotation.ts'
 import { rotationOf, storageFormOf } from '../../../network/p2p/secrets/rotation-message.ts'
 import { formFor } from '../../../network/p2p/secrets/rotation-rights.ts'
@@ -26,6 +32,7 @@ import { keysOf, type Secrets } from '../../../network/p2p/secrets/secrets.ts'
 import type { FolderKeys } from '../../../network/rights/keys.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
+import { NodeError } from '../../home/errors.ts'
 import { ticketLimits } from './limits.ts'
 import type { RoleChanges } from './role-changes.ts'
 import { type RedeemAnswer, redeemAnswers, redeemRequests, redemptionBytes, ticketProtocol } from './ticket-messages.ts'
@@ -69,7 +76,7 @@ export class TicketIssuer implements AsyncDisposable {
     return issuer
   }
 
-  /** Starts to use roles if need be. The ticket is durable when its line is returned. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
+  /** Enables roles if necessary, stores a ticket, and returns the invite. Throws ROLE_REFUSED, UPGRADE_NEEDED. */
   async issue(
     { zone, further, ...terms }: TicketTerms,
     options: Abortable = {},
@@ -154,7 +161,7 @@ export class TicketIssuer implements AsyncDisposable {
     if ('refusal' in decision) return refused(decision.refusal)
     if (!ledger.roleOf(peer) && ledger.admitted().length >= limits.membersMax) return refused('full')
     accept()
-    // Marked first: after a crash the same machine can retry, and no other.
+    // Mark the ticket as used first, so that after a crash only the same machine can retry.
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
     await roles.assign(peer, () => roleIn(decide()))
     // A retry must not restore a grant that was revoked.
@@ -168,7 +175,7 @@ export class TicketIssuer implements AsyncDisposable {
     return { kind: 'admitted', rotation, statements: ledger.statements() }
   }
 
-  /** The keys are sealed for that machine, and reach it with the ledger. */
+  /** Grants `peer` write access. The folder keys are encrypted for it, and it receives them as part of the ledger. */
   async #grant(folders: readonly string[], peer: PeerId): Promise<void> {
     const { ledger, keys, members, log } = this.#deps
     for (const folder of folders) {

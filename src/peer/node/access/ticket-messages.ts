@@ -1,5 +1,5 @@
-// The request and the answer with which a ticket is redeemed, each one frame. The request is signed, because through a relay
-// it comes from a temporary identity.
+// The request and the answer with which a ticket is redeemed, each one frame. The request is signed, because through a
+// relay it comes from a temporary identity.
 import type { PeerId } from '../../../core/peer.ts'
 import { bytes, exactBytes, list, map, maps, message, peerId, type TypeOf, word } from '../../../core/shapes.ts'
 import { NetError } from '../../../network/p2p/errors.ts'

@@ -1,4 +1,4 @@
-// What an issuer does when a machine presents a ticket. Pure.
+// Decides whether a ticket can be redeemed, and which role the machine gets. These are pure functions.
 import type { PeerId } from '../../../core/peer.ts'
 import { type Role, roles } from '../../../core/rights.ts'
 import type { Standing } from '../../../network/rights/statement.ts'
@@ -7,15 +7,15 @@ export interface IssuedTicket {
   role: Role
   /** The admin chose the role. Undefined in tickets of 0.3.0 and earlier. */
   namesRole?: boolean | undefined
-  /** Wall times of the issuer. */
+  /** This time and `expiresMs` are by the issuer's wall clock. */
   issuedMs: number
   expiresMs: number | undefined
   once: boolean
   /** The IDs of the private folders that it grants. Such a ticket is for one use. */
   folders?: readonly string[] | undefined
-  /** Of the cluster secret when it was issued. */
+  /** The generation of the cluster secret when the ticket was issued. */
   generation: number
-  /** Of a single-use ticket: who may retry it, and whether that machine's role has been assigned. */
+  /** For a single-use ticket: the machine that used it and may retry, and whether its role has been assigned. */
   usedBy: PeerId | undefined
   isAssigned: boolean
 }
@@ -29,14 +29,17 @@ export interface IssuerState {
   ticketsSince: number
 }
 
-/** Why nobody new can redeem a ticket any more; undefined while it is open. */
+/** Why no further machine can redeem a ticket; undefined while it is valid. */
 export function endOf(ticket: IssuedTicket, { nowMs, ticketsSince }: IssuerState): Refusal | undefined {
   if (ticket.usedBy !== undefined) return 'used'
   if (nowMs >= (ticket.expiresMs ?? Number.POSITIVE_INFINITY)) return 'expired'
   return ticket.generation < ticketsSince ? 'rotated' : undefined
 }
 
-/** The role that the machine has afterwards. A ticket never lowers a role, raises one only if it names its own, and a retry never restores one. */
+/**
+ * Returns the machine's role after the redemption, or a refusal. A ticket never lowers an existing role, and raises it
+ * only if the admin chose the ticket's role explicitly. A retry never restores a role that was changed since.
+ */
 export function decideRedemption(
   ticket: IssuedTicket,
   { peer, standing }: { peer: PeerId; standing: Standing | undefined },
@@ -49,7 +52,7 @@ export function decideRedemption(
   if (standing === 'storage' && ticket.folders) return { refusal: 'storage' }
   const present = standing === 'left' ? undefined : standing
   if (isRetry && ticket.isAssigned) return present ? { role: present } : { refusal: 'used' }
-  // Admin is the default, so an earlier ticket for it may not have named it.
+  // Old tickets lack `namesRole`. Admin is the default, so only another role is known to have been chosen explicitly.
   if (present && !(ticket.namesRole ?? ticket.role !== 'admin')) return { role: present }
   return { role: roles.find((role) => role === present || role === ticket.role)! }
 }

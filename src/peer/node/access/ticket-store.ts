@@ -1,13 +1,13 @@
-// The tickets that this machine has issued, by the hash of their token. They are in the table of members, so they end when the
-// machine leaves its cluster.
+// The tickets that this machine has issued, by the hash of their token. They are in the table of members, so they end
+// when the machine leaves its cluster.
 
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { roles } from '../../../core/rights.ts'
 import { count, flag, list, map, maybe, message, peerId, text, word } from '../../../core/shapes.ts'
-import { NodeError } from '../../home/errors.ts'
 import { grantsMax } from '../../../network/p2p/secrets/invite.ts'
+import { NodeError } from '../../home/errors.ts'
 import { ticketLimits } from './limits.ts'
 import { endOf, type IssuedTicket, type IssuerState } from './ticket-rules.ts'
 

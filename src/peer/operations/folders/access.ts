@@ -1,5 +1,5 @@
-// Private folders as commands and programs use them: sharing one, granting and revoking access, and recovery.
-// Each method checks its arguments, runs as one operation, and returns the shapes of the API.
+// The operations on private folders: sharing one, granting and revoking access, and recovery.
+// Each method checks its arguments, runs as one operation, and returns the API's types.
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -10,21 +10,21 @@ import type { Random } from '../../../base/random.ts'
 import { CoreError } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { FoldersError } from '../../../folders/errors.ts'
-import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { addRecoveryKey, readersOf, setAccess } from '../../../folders/private/access.ts'
 import type { PrivateFolder } from '../../../folders/private/private-folder.ts'
 import { type Recovered, recoverFolder, sourceOf } from '../../../folders/private/recovery.ts'
 import { formatRecoveryKey, parseRecoveryKey, recoveryKeyOf, seedOf } from '../../../folders/private/recovery-key.ts'
 import { framesOf, recoveryService } from '../../../folders/private/recovery-stream.ts'
-import { NodeError } from '../../home/errors.ts'
+import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
 import { typedAddress } from '../../../network/p2p/typed-address.ts'
+import { KeyRing } from '../../../network/rights/keys.ts'
+import { NodeError } from '../../home/errors.ts'
+import { noteKey } from '../../kits/papers.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import { memberNamed } from '../../node/membership.ts'
 import type { Environment, Online } from '../../node/online.ts'
 import { recoveryIdentityOf } from '../../node/recovery.ts'
-import { KeyRing } from '../../../network/rights/keys.ts'
-import { noteKey } from '../../kits/papers.ts'
 import { requireFlag, requireTime } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { outdatedReasons, writtenOut } from './recovered.ts'
@@ -32,7 +32,7 @@ import { leftOutTexts, lossReasons, recoveredText } from './recovered-text.ts'
 
 export interface AccessDeps extends Pick<FolderFilesDeps, 'operations' | 'needFolders'> {
   needOnline: () => Online
-  /** The real path at which a folder may be opened. */
+  /** Resolves the symbolic links in a path. Throws if a folder must not be opened there. */
   placeOf: (path: string) => Promise<string>
   environment: Pick<Environment, 'visitor' | 'makeDirectory'>
   clock: Clock
@@ -79,11 +79,14 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
 }
 
 /** Throws UPGRADE_NEEDED, FOLDER_EXISTS and ROLE_REFUSED. */
-export async function sharePrivate({ needFolders, needOnline }: AccessDeps, wish: ShareOptions): Promise<OpenFolder> {
-  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', wish)
-  return await needFolders().createPrivate(wish, async ({ folders, id, name }) => {
+export async function sharePrivate(
+  { needFolders, needOnline }: AccessDeps,
+  request: ShareOptions,
+): Promise<OpenFolder> {
+  await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', request)
+  return await needFolders().createPrivate(request, async ({ folders, id, name }) => {
     await ownRecoveryKey(needOnline(), id, { isShown: false })
-    return await folders.share({ ...wish, id, name })
+    return await folders.share({ ...request, id, name })
   })
 }
 
@@ -94,7 +97,10 @@ export function shownReaders({ components, machines }: Online, id: string): NonN
   })
 }
 
-/** A key is registered with its folder, so that holders know it even if they are away when it is printed. */
+/**
+ * Returns this machine's recovery key for a folder, and registers its public part in the ledger. This also runs when a
+ * folder is created, so that holders accept the key even if they are offline when it is printed.
+ */
 export async function ownRecoveryKey(online: Online, id: string, { isShown }: { isShown: boolean }): Promise<string> {
   const { host, components } = online
   const key = recoveryKeyOf(host.signer, id)
@@ -126,7 +132,7 @@ function machineNamed(
   try {
     return memberNamed(components.members, machines.names, given).peer
   } catch (error) {
-    // Revoking a forgotten reader ends its recovery key.
+    // A forgotten reader can still be revoked, which invalidates its recovery key.
     const former = [...(components.ledger.state.folders.get(id)?.readers.keys() ?? [])]
     const found = former.find((peer) => peer === given || machines.names.get(peer) === given)
     if (!found || !isFormerAllowed) throw error
@@ -157,7 +163,7 @@ async function recover(
   const download = async (): Promise<Recovered> => {
     const ring = new KeyRing(visitor.identity, visitor.envelopes)
     const source = await sourceOf(framesOf(channel, { ...options, clock }), key, ring)
-    // Failing here costs no download, and leaves no folder that takes the name.
+    // Create the directory first, so that a failure wastes no download and leaves no folder that occupies the name.
     await environment.makeDirectory(path)
     return await recoverFolder(needFolders(), { ...options, ...source }, { name: given.name ?? source.name, path })
   }

@@ -20,7 +20,7 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
       const open = openFolders(needFolders)
       const name = typedFolderName(typed, needFolders)
       const root = open.find((folder) => folder.name === name)?.path
-      // Not for put, delete, move and purge, where a wrong reading of the path would change another file.
+      // Accept a full path on disk. Not for put, delete, move and purge: misreading it would change the wrong file.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
       if (key === 'restore' && rest[1])
         rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
@@ -46,7 +46,7 @@ function openFolders(needFolders: () => AllFolders): { name: string; path: strin
   }
 }
 
-/** Accepts a file's full path on disk, unless the same text could also be a path from the top of the folder. */
+/** Makes a full path on disk relative to the folder's directory, unless it could also be a path within the folder. */
 export function relativeFile(file: unknown, root: string | undefined): unknown {
   if (typeof file !== 'string') return file
   // A folder separates names by `/` on every system.
@@ -55,7 +55,7 @@ export function relativeFile(file: unknown, root: string | undefined): unknown {
   return isOnDisk ? path.slice(root.length + 1) : path
 }
 
-/** Calls to the library do not pass through the validation of the HTTP API. Throws REQUEST_INVALID. */
+/** Throws REQUEST_INVALID unless `value` is in `choices`. Library calls bypass the validation of the HTTP API. */
 export function requireChoice(argument: string, value: string, choices: readonly string[]): void {
   if (!choices.includes(value))
     throw new NodeError('REQUEST_INVALID', `${argument} must be one of: ${choices.join(', ')}`)
@@ -79,7 +79,7 @@ export function requireTime(argument: string, value: unknown, latestMs = Number.
   throw new NodeError('REQUEST_INVALID', `${argument} must be a time in milliseconds since 1970`)
 }
 
-/** Throws REQUEST_INVALID unless exactly one of the two is given. Beside a snapshot, a time of 0 counts as none. */
+/** Throws REQUEST_INVALID unless exactly one of a time and a snapshot is given. With a snapshot, time 0 is ignored. */
 export function requireTimeOrSnapshot(argument: string, value: unknown, snapshot: unknown): void {
   if (snapshot === undefined) requireTime(argument, value)
   else if (value || typeof snapshot !== 'string')

@@ -1,11 +1,11 @@
-// Decides whether content that a folder lists can be read, so that an upload of it may be skipped. In doubt it cannot: sending
-// the bytes costs time, but turning them away may lose the only original.
+// Decides whether content that a folder lists is readable, so that an upload of it can be skipped. When in doubt the
+// answer is no: a needless upload only costs time, but a skipped one may lose the only original.
 import { CID } from 'multiformats/cid'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
-import { codecs } from '../../../core/block.ts'
 import { leavesOf } from '../../../content/files/read/read.ts'
+import { codecs } from '../../../core/block.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { fileLimits } from './limits.ts'
 
@@ -29,14 +29,17 @@ export class Availability {
     return isFound
   }
 
-  /** The same, but relies on a recent check, so that a batch does not hold up other writes while it asks again. */
+  /** Like `check`, but reuses a recent success, so that a batch does not block other writes while it checks again. */
   async confirm(folder: OpenFolder, cid: string, signal: AbortSignal): Promise<boolean> {
     const foundMs = this.#foundMs.get(keyOf(folder, cid)) ?? Number.NEGATIVE_INFINITY
     return this.#clock.monotonicMs() - foundMs < fileLimits.availableForMs || (await this.check(folder, cid, signal))
   }
 }
 
-/** A machine that should have all content must have it itself, and an upload repairs that. No leaf is fetched. */
+/**
+ * Whether all blocks of a file are available, checked without fetching its leaves. A machine that keeps the whole
+ * folder counts only its own blocks, so that an upload repairs its copy.
+ */
 async function isReadable({ state, store, replication }: OpenFolder, root: CID, signal: AbortSignal): Promise<boolean> {
   const { set } = replication
   const isHolder = state.roots.keeps === 'all'
@@ -50,7 +53,7 @@ async function isReadable({ state, store, replication }: OpenFolder, root: CID, 
           leavesOf(isHolder ? store : state.reader, root, { skipRaw: true, signal }),
           ({ cid }) => cid,
         )
-  // That the user's file has changed or gone is noticed only when it is read.
+  // A leaf may be a reference into a user's file. Only a read detects that the file was changed or deleted.
   const referenced = leaves.find((cid) => store.isReference?.(cid))
   if (referenced) await set.readable.get(referenced, { signal })
   return root.code === codecs.raw || (await hasAll(leaves))

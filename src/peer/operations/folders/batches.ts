@@ -1,5 +1,5 @@
-// Deletes, moves and restores many paths in one change of a folder's state, which is published once. A path that fails is
-// reported and does not hold up the others.
+// Deletes, moves and restores many paths in one change of a folder's state, which is published once. A path that fails
+// is reported and does not hold up the others.
 
 import type { FileFailure } from '../../../api/folder-files.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -7,20 +7,21 @@ import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { type ChangeOptions, requirePermitted } from '../../../folders/ignore/protection.ts'
 import type { Put } from '../../../folders/map/put.ts'
-import { planMove } from '../../../folders/state/move.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { planMove } from '../../../folders/state/move.ts'
 import { NodeError } from '../../home/errors.ts'
+import { commitPendingDeletions } from '../barrier.ts'
 import { requireTime } from './arguments.ts'
 import { planDelete, planUndelete } from './deletion.ts'
 import { changerOf, type FolderFilesDeps, newPath, pathOf } from './files.ts'
 import { fileLimits } from './limits.ts'
-import type { Listings } from './listings.ts'
+import type { ListingCache } from './listings.ts'
 import { numberedName } from './naming.ts'
 import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'deleteMany' | 'moveMany' | 'undelete' | 'makeDirectory'>
 
-export function folderBatches(deps: FolderFilesDeps, listings: Listings): Methods {
+export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Methods {
   const { clock } = deps
   const change = changerOf(deps)
   return {
@@ -32,6 +33,7 @@ export function folderBatches(deps: FolderFilesDeps, listings: Listings): Method
       }),
     undelete: (name, files, { sinceMs, ...options } = {}) =>
       change(name, options, async (folder, how) => {
+        await commitPendingDeletions(clock, folder, how.signal)
         const { nodes, state } = folder.state
         requireTime('sinceMs', sinceMs ?? 0)
         const remaining: { file: string; files: number }[] = []
@@ -76,7 +78,7 @@ export function folderBatches(deps: FolderFilesDeps, listings: Listings): Method
   }
 }
 
-/** All plans are made against the same state. */
+/** Plans every path against the same state, and applies all plans that succeeded as one change. */
 async function applyAll(
   { state }: OpenFolder,
   files: readonly string[],
@@ -105,7 +107,7 @@ async function applyAll(
   return { done, failed }
 }
 
-/** Normalized, without duplicates, and without paths inside another of them. Pure. */
+/** Normalizes the paths, and drops duplicates and paths that are inside another one in the list. */
 export function outermost(files: readonly string[]): string[] {
   const paths = new Set(files.map((file) => pathOf(file).join('/')))
   return [...paths].filter((path) => ![...path.matchAll(/\//g)].some(({ index }) => paths.has(path.slice(0, index))))
@@ -122,7 +124,7 @@ const errorsOfOneFile = [
   ...['UPLOAD_UNKNOWN', 'MISMATCH', 'RULES_PROTECTED'],
 ]
 
-/** Throws an error again if it concerns the whole batch, such as a full disk. */
+/** Converts an error into the failure of one file. Rethrows one that concerns the whole batch, such as a full disk. */
 export function failureOf(file: string, error: unknown): FileFailure {
   const code = codeOf(error) ?? ''
   if (!errorsOfOneFile.includes(code)) throw error

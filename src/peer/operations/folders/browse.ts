@@ -1,4 +1,4 @@
-// Lists a directory in pages and in a chosen order, so that a client need not load all of a large one.
+// Lists a directory in pages and in a chosen order, so that a client need not load a large directory at once.
 import { type FolderEntry, type SortKey, sortKeys } from '../../../api/folder-files.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -7,7 +7,7 @@ import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { requireChoice, requireCount } from './arguments.ts'
 import { type FolderFilesDeps, pathOf, unknownPath, writable } from './files.ts'
 import { fileLimits } from './limits.ts'
-import type { Entries, Listings } from './listings.ts'
+import type { Entries, ListingCache } from './listings.ts'
 
 let collator: Intl.Collator | undefined
 
@@ -24,7 +24,10 @@ export function sortEntries(entries: Iterable<FolderEntry>, sort: SortKey, desce
   )
 }
 
-export function folderBrowse({ operations, needFolders }: FolderFilesDeps, listings: Listings): PeerFolders['browse'] {
+export function folderBrowse(
+  { operations, needFolders }: FolderFilesDeps,
+  listings: ListingCache,
+): PeerFolders['browse'] {
   const lastSorted = new WeakMap<Entries, { order: string; sorted: FolderEntry[] }>()
   return (name, file, options = {}) =>
     operations.run(options, async (signal) => {

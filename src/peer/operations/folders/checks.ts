@@ -1,4 +1,4 @@
-// Scanning and reverting a folder's disk on request, and the results of its checks as the API shows them.
+// `folder scan`, `folder accept` and `folder revert`. Also converts a directory's warnings to the API's types.
 import type { ExistingFiles, HeldInfo } from '../../../api/folder-held.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -6,8 +6,8 @@ import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { times } from '../../../core/times.ts'
 import { FoldersError } from '../../../folders/errors.ts'
-import { holdExplanations } from '../../../folders/open/held-text.ts'
 import { folderLimits } from '../../../folders/limits.ts'
+import { holdExplanations } from '../../../folders/open/held-text.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { DiskStatus, Held, Loss } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -55,7 +55,7 @@ export function folderChecks(
   }
 }
 
-/** Also accepts the full paths of files on the disk. Undefined stands for all. Throws SELECTION_INVALID. */
+/** Parses paths in the folder, or full paths on disk. Undefined means all files. Throws SELECTION_INVALID. */
 function chosenPaths({ options }: OpenFolder, paths: readonly string[] | undefined): string[] | undefined {
   if (paths === undefined) return undefined
   if (!Array.isArray(paths) || paths.length === 0)
@@ -87,7 +87,7 @@ export async function comparisonOf(
         ...(conflictCopies > 0 && { conflictCopies }),
         ...(isPending && { comparing: true }),
       }
-    await sleep(clock, times.folderDiskLookMs, signal)
+    await sleep(clock, times.folderDiskPollMs, signal)
   }
 }
 
@@ -95,10 +95,16 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
   return { ...held, reasons: reasons.map((one) => ({ ...one, why: holdExplanations[one.reason] })) }
 }
 
-const explanations: Record<Loss | 'syncthing rules', string> = {
+const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before', string> = {
   'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and what they match is neither shared nor received; rename the file to end that",
+  'left behind':
+    'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; move or delete it',
+  'ignored before':
+    "it is not shared, because a rule ignored it before its directory was moved; update that rule, or add '!' and this path to .potluckignore to share it",
+  evicted:
+    'iCloud has evicted it from this lean folder; unless another machine has it, it has no copy until you download it',
   'special mode': 'its setuid, setgid or sticky bit is not shared',
   'hard links': 'it has hard links, and is a separate file on other machines',
   'local attributes': 'its extended attributes or ACL stay on this machine',
@@ -113,12 +119,16 @@ const explanations: Record<Loss | 'syncthing rules', string> = {
 
 export function shownChecks({
   warnings = [],
+  systemFiles,
   localChanges = [],
   held,
   volumes = [],
   scannedAtMs,
   rehashedAtMs,
-}: DiskStatus): Pick<FolderInfo, 'warnings' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'> {
+}: DiskStatus): Pick<
+  FolderInfo,
+  'warnings' | 'systemFiles' | 'localChanges' | 'held' | 'fileSystems' | 'lastScan' | 'lastRehash'
+> {
   const iso = (atMs: number | undefined): string | null => (atMs === undefined ? null : new Date(atMs).toISOString())
   return {
     warnings: warnings.map(({ path, losses }) => ({
@@ -126,6 +136,7 @@ export function shownChecks({
       losses: [...losses],
       why: losses.map((loss) => explanations[loss]).join('; '),
     })),
+    ...(systemFiles && { systemFiles: [...systemFiles] }),
     localChanges: [...localChanges],
     ...(held && { held: shownHeld(held) }),
     fileSystems: [...volumes],

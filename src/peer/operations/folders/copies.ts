@@ -1,12 +1,13 @@
-// Checks of a folder's proven copies: waiting for them after a write, and before this machine stops replicating its writes.
+// Waits for proven copies of a folder: after a write that asks for them, and before this machine closes a folder that
+// has no directory here.
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { PinsError } from '../../../content/pins/errors.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { NodeError } from '../../home/errors.ts'
-import { PinsError } from '../../../content/pins/errors.ts'
 
 /** Throws REQUEST_INVALID for a number of copies that the folder will never have. */
 export async function requireReachable(folder: OpenFolder, count: number, options: Abortable): Promise<void> {
@@ -17,7 +18,10 @@ export async function requireReachable(folder: OpenFolder, count: number, option
     throw new NodeError('REQUEST_INVALID', `cannot wait for ${count} copies: the 'copies' setting asks for ${wanted}`)
 }
 
-/** Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be made. */
+/**
+ * Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be
+ * made.
+ */
 export async function waitForCopies(
   { clock, folders }: { clock: Clock; folders: AllFolders },
   { name, count }: { name: string; count: number },
@@ -41,8 +45,8 @@ export async function waitForCopies(
 }
 
 /**
- * Without a directory, a write that is in no proven group yet would vanish from the folder when this machine closes it. Waits a
- * moment for the first copy. Throws COPIES_UNAVAILABLE.
+ * Waits briefly until the latest writes have a proven copy. In a folder without a directory, they would otherwise be
+ * lost when this machine closes it. Throws COPIES_UNAVAILABLE.
  */
 export async function requireReplicated(
   { clock, folders }: { clock: Clock; folders: AllFolders },
@@ -53,7 +57,7 @@ export async function requireReplicated(
   for (;;) {
     const folder = folders.need(name)
     const { state, copiesWithAway } = await folder.replication.status({ signal })
-    // Waiting does not bring lost files back.
+    // Do not wait if the state is 'unavailable': waiting does not bring lost files back.
     if (!folder.state.cid || state === 'safe' || state === 'unavailable' || copiesWithAway > 0) return
     folder.requireRunning()
     if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)

@@ -1,4 +1,5 @@
-// Plans the deletion of a path and its undoing as puts, so that many paths can share one change. Only the folder's map is read.
+// Plans deleting a path, and undeleting it, as lists of `Put` edits, so that many paths can share one change. It reads
+// only the folder's map, in which a row holds the current and past entries of one name.
 
 import { FilesError } from '../../../content/files/errors.ts'
 import { FoldersError } from '../../../folders/errors.ts'
@@ -13,7 +14,7 @@ import { unknownPath } from './files.ts'
 
 type Names = readonly string[]
 
-/** Removes only the writes that it has seen, so an edit that arrives meanwhile survives. Throws FOLDER_PATH_UNKNOWN. */
+/** Deletes only the versions in `top`, so an edit that arrives meanwhile survives. Throws FOLDER_PATH_UNKNOWN. */
 export async function planDelete(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Put[]> {
   const first = await nodes.shownAt(top, path)
   if (!first) throw unknownPath(path.join('/'))
@@ -30,18 +31,19 @@ export async function planDelete(nodes: Nodes, top: Directory | undefined, path:
 
 interface Deleted {
   names: Names
-  /** Several if they were in conflict. */
+  /** The deleted versions: several if they were in conflict. */
   versions: Version[]
   atMs: number
-  /** Nothing is at its path now, and no file is in the place of its directories. */
+  /** Nothing is at this path now, and none of its parent directories has been replaced by a file. */
   isAbsent: boolean
-  /** What is in its way. */
+  /** The path of an existing entry that prevents restoring it. */
   obstacle: Names | undefined
 }
 
 /**
- * Restores what was deleted at and below a path since a time; default: its last deletion that has not been undone. Nothing is
- * replaced. `remaining` counts the files that stay deleted. Throws FOLDER_PATH_UNKNOWN, and TARGET_EXISTS if a name is in use again.
+ * Restores the entries at and below a path that were deleted since `sinceMs`, or by default in the last deletion that
+ * has not been undone. Nothing is overwritten. `remaining` counts the files that stay deleted. Throws
+ * FOLDER_PATH_UNKNOWN, and TARGET_EXISTS if a name is in use again.
  */
 export async function planUndelete(
   nodes: Nodes,
@@ -69,7 +71,7 @@ export async function planUndelete(
   return { puts, remaining: absent.filter((one) => !isChosen(one) && hasFile(one.versions)).length }
 }
 
-/** The last deletion of each row at and below a path, except for contents of the path that have been restored since. */
+/** The last deletion of `path` and of each path below it. Those below it are skipped if already restored. */
 async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
   let first: Row | undefined
   for (const [level, name] of path.entries()) first = await nodes.row((level === 0 ? top : first?.below)?.names, name)

@@ -1,6 +1,6 @@
-// The files of a shared folder, for those who have no shell on this machine: what is in it, putting content into it and taking it out,
-// ending a conflict, and finding a folder of the disk that could be shared. All of it goes through the folder's state and not past it:
-// what is replaced or deleted stays as a version, and a change that the disk has not told yet is not lost.
+// File operations on a folder, for clients without a shell on this machine: list, put, delete, move, resolve a
+// conflict, and browse local directories that could be shared. Every change is made in the folder's state, never
+// directly on disk, so replaced and deleted files remain as versions, and unscanned local changes are not lost.
 
 import { homedir } from 'node:os'
 import { dirname, extname, join } from 'node:path'
@@ -9,22 +9,21 @@ import type { OptionsOf } from '../../../api/operation.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { platform } from '../../../base/platform.ts'
-import { limits } from '../../../core/limits.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { readFolder, realPath } from '../../../content/files/system/disk.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { foldedName, requireEntryName } from '../../../content/files/write/names.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
 import { modeAfter } from '../../../folders/map/attributes.ts'
 import { originalOf } from '../../../folders/map/conflict-names.ts'
 import { fileTimeOf } from '../../../folders/map/dates.ts'
 import { listShown } from '../../../folders/map/put.ts'
-import { planMove, requireDepth, requireParents } from '../../../folders/state/move.ts'
 import { isMarkerIn } from '../../../folders/objects/markers.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { planMove, requireDepth, requireParents } from '../../../folders/state/move.ts'
 import type { Item } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
 import type { Home } from '../../home/home.ts'
@@ -32,7 +31,7 @@ import type { Operations } from '../in-flight.ts'
 import { requireChoice, requireTime } from './arguments.ts'
 import { requireReachable, waitForCopies } from './copies.ts'
 import { fileLimits } from './limits.ts'
-import { entryOf, type Listings } from './listings.ts'
+import { entryOf, type ListingCache } from './listings.ts'
 import { existsAlready, Targets } from './targets.ts'
 
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
@@ -42,13 +41,13 @@ export interface FolderFilesDeps {
   clock: Clock
   operations: Operations
   profile?: () => string
-  /** Throws NO_PEER while the peer is offline, and NO_MEMBER on one that is none. */
+  /** Throws NO_PEER while the peer is offline, and NO_MEMBER if it is not a member. */
   needFolders: () => AllFolders
-  /** What nothing keeps goes soon, and not when the disk is nearly full. */
+  /** Schedules a garbage collection soon, instead of waiting until the disk is nearly full. */
   collectSoon: () => void
 }
 
-export function folderFiles(deps: FolderFilesDeps, listings: Listings): Methods {
+export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Methods {
   const { operations, needFolders } = deps
   const change = changerOf(deps)
   return {
@@ -58,12 +57,12 @@ export function folderFiles(deps: FolderFilesDeps, listings: Listings): Methods 
         const { nodes, state } = handle.folder.state
         const names = pathOf(file)
         const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
-        // An empty directory has no rows.
+        // An empty directory has no `below`, just like a file, so the type distinguishes them.
         const found =
           at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
         if (!found)
           throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknownPath(file)
-        // One after the other: of a hundred thousand, all else would wait.
+        // Convert the entries one at a time: converting 100,000 at once would block the event loop.
         for (const shown of found) if (!isMarkerIn(names, shown)) yield entryOf(shown)
       }),
     put: (name, file, content, options = {}) =>
@@ -154,17 +153,17 @@ async function putFile(
   const { store } = before
   using lease = store.lease('put into a folder')
   await using writer = store.writer(lease)
-  // The profile of the disk code: with another one, equal files would get different CIDs and conflict.
+  // Use the same profile as directory scans. With another one, equal files would get different CIDs and conflict.
   const adding = addStream({ writer }, content, { profile: defaultProfile, signal })
   const { cid, dagBytes, sizeBytes } = await adding.catch((error: unknown) => {
-    // Much of it may be here.
+    // A failed upload may leave many unreferenced blocks.
     collectSoon()
     throw error
   })
   await writer.flush({ signal })
   const mtimeMs = fileTimeOf(modifiedMs ?? clock.nowMs())
   await folders.write(name, signal, async (folder) => {
-    // Somebody may have put a folder there meanwhile.
+    // Check again: a directory may have been created at this path during the upload.
     const mode = modeAfter(await requireFile(writable(folder), names))
     await folder.state.put([{ names, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } }], { signal })
   })
@@ -173,7 +172,7 @@ async function putFile(
   return { ...put, copies: await waitForCopies({ clock, folders }, { name, count: wait }, { signal, onProgress }) }
 }
 
-/** The folders in a folder of the disk, with the names of those that are shared. */
+/** Lists the subdirectories of a local directory, with the folder name of each one that is shared. */
 async function placesIn(path: string, known: AllFolders): ReturnType<Methods['places']> {
   const real = await realPath(path)
   const { entries } = await readFolder(real)
@@ -182,7 +181,7 @@ async function placesIn(path: string, known: AllFolders): ReturnType<Methods['pl
   const shown = folders.map(({ name }) => ({ name, path: join(real, name), folder: shared.get(join(real, name)) }))
   shown.sort((a, b) => a.name.localeCompare(b.name))
   const above = dirname(real)
-  return { path: real, above: above === real ? null : above, folders: shown.slice(0, limits.placesListed) }
+  return { path: real, above: above === real ? null : above, folders: shown.slice(0, fileLimits.placesListed) }
 }
 
 export function writable(folder: OpenFolder): OpenFolder {
@@ -192,12 +191,12 @@ export function writable(folder: OpenFolder): OpenFolder {
   throw new NodeError('REQUEST_INVALID', `this machine ${why} for the folder '${name}': change it on another one`)
 }
 
-/** `./a//b/` is `a/b`. */
+/** Splits a path into names, and drops empty ones and `.`: `./a//b/` gives `['a', 'b']`. */
 export function pathOf(file = ''): string[] {
   return file.split('/').filter((name) => name !== '' && name !== '.')
 }
 
-/** Throws NAME_INVALID for names that no disk could have, and for too many of them. */
+/** Splits the path of a new entry. Throws NAME_INVALID if it is too deep, or a disk could not store a name in it. */
 export function newPath(file: string, levelsMax?: number): string[] {
   const names = pathOf(file)
   requireDepth(names.length, levelsMax)
@@ -211,7 +210,7 @@ export function newPath(file: string, levelsMax?: number): string[] {
   return names
 }
 
-/** Neither is there a folder in its place, nor a file where one of its folders has to be. Throws TARGET_EXISTS. */
+/** Returns the item at the path, if any. Throws TARGET_EXISTS if it is a directory, or one of its parents is a file. */
 async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
   await requireParents(state.nodes, state.state.top, names)
   const shown = await state.nodes.shownAt(state.state.top, names)
@@ -219,7 +218,7 @@ async function requireFile({ state }: OpenFolder, names: readonly string[]): Pro
   return shown?.item
 }
 
-/** `notes 2.txt` beside `notes.txt`. */
+/** The first unused numbered name, such as `notes 2.txt` for `notes.txt`. */
 async function freeName({ state }: OpenFolder, path: string): Promise<string[]> {
   const stem = path.slice(0, path.length - extname(path).length)
   for (let number = 2; ; number++) {

@@ -1,37 +1,38 @@
-// Folders of a running peer as commands and programs use them: each method checks its arguments, runs as one
-// operation, and returns the shapes of the API.
+// Assembles the folder operations of a running peer. Each method checks its arguments, runs as one operation, and
+// returns the API's types.
 
 import { basename, sep } from 'node:path'
 import type { FolderInfo, ListedFolder } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { discardingWriter } from '../../../content/files/add/add.ts'
+import { FilesError } from '../../../content/files/errors.ts'
+import type { WriteOptions } from '../../../content/files/write/write.ts'
+import { isName } from '../../../content/records/names.ts'
 import { folderName } from '../../../core/input/names.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { describeDuration, timeOf } from '../../../core/units.ts'
-import { discardingWriter } from '../../../content/files/add/add.ts'
-import { FilesError } from '../../../content/files/errors.ts'
-import type { WriteOptions } from '../../../content/files/write/write.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
-import { snapshotBytes } from '../../../folders/open/storage-cost.ts'
-import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
 import { attributesBelow } from '../../../folders/map/attributes.ts'
 import { originalOf } from '../../../folders/map/conflict-names.ts'
 import { Nodes } from '../../../folders/map/nodes.ts'
-import { typedIdOf } from '../../../folders/registry/namesakes.ts'
 import { readPolicies, readPolicyOf, setReadPolicy } from '../../../folders/objects/read-policy.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { type FolderStatus, statusOfFolder } from '../../../folders/open/status.ts'
-import { NodeError } from '../../home/errors.ts'
-import { catchUp } from '../../node/catch-up.ts'
-import type { OnlineDeps } from '../../node/online.ts'
-import { isName } from '../../../content/records/names.ts'
+import { snapshotBytes } from '../../../folders/open/storage-cost.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import type { ShareOptions } from '../../../folders/registry/folders-deps.ts'
+import { typedIdOf } from '../../../folders/registry/namesakes.ts'
 import { isPrivateId } from '../../../network/rights/statement.ts'
-import { requireNoDisk } from '../disks.ts'
+import { NodeError } from '../../home/errors.ts'
 import type { Mounts } from '../../mounts/mounts.ts'
 import { requireNoMount } from '../../mounts/places.ts'
 import { folderWithMounts } from '../../mounts/reports.ts'
+import { catchUp } from '../../node/catch-up.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { commitPendingDeletions } from '../barrier.ts'
+import { requireNoDisk } from '../disks.ts'
 import { almostCid } from '../refs.ts'
 import { folderAccess, sharePrivate, shownReaders } from './access.ts'
 import { requireChoice, requireFlag, withFolderArguments } from './arguments.ts'
@@ -39,10 +40,11 @@ import { folderBatches } from './batches.ts'
 import { folderBrowse } from './browse.ts'
 import { comparisonOf, folderChecks, shownChecks } from './checks.ts'
 import { requireReplicated } from './copies.ts'
+import { checkDownloads } from './downloads.ts'
 import { folderFiles } from './files.ts'
 import { checkNewName, folderHidden } from './hidden.ts'
 import { changeOf, folderHistory } from './history.ts'
-import { Listings } from './listings.ts'
+import { ListingCache } from './listings.ts'
 import { localOptions, readSelection, selectionIn, withDirectory } from './local-options.ts'
 import { folderLocks } from './lock-list.ts'
 import { lockedOf } from './locked.ts'
@@ -81,16 +83,16 @@ const modes = ['both', 'send', 'receive']
 /** Making a folder, opening it, and changing its settings. */
 function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | 'set'> {
   const { environment, operations, needFolders } = deps
-  const share = async (wish: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
+  const share = async (request: ShareOptions, isPrivate: boolean | undefined): Promise<string> => {
     requireFlag('private', isPrivate)
-    return (await (isPrivate ? sharePrivate(deps, wish) : needFolders().share(wish))).options.name
+    return (await (isPrivate ? sharePrivate(deps, request) : needFolders().share(request))).options.name
   }
   return {
     create: (name, { keepMs = times.folderKeepMs, ...options } = {}) =>
       operations.run(options, async (signal) => {
-        const wish = { name, path: undefined, keepMs: validKeepMs(keepMs) }
+        const request = { name, path: undefined, keepMs: validKeepMs(keepMs) }
         const warning = await checkNewName(deps, name, { isEmptyDirectory: false, yes: options.yes, signal })
-        return { name: await share({ ...wish, mode: 'both', signal }, options.private), ...warning }
+        return { name: await share({ ...request, mode: 'both', signal }, options.private), ...warning }
       }),
     share: (path, { name = basename(path), keepMs = times.folderKeepMs, mode = 'both', lean, ...options } = {}) =>
       operations.run(options, async (signal) => {
@@ -100,42 +102,66 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
         if (!(await environment.isDirectory(real)))
           throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
         await requireOutside(deps, real)
-        const wish = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
+        const request = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
         const hasEntries = await environment.hasEntries?.(real)
         const check = { isEmptyDirectory: hasEntries === false, yes: options.yes, signal }
-        const warning = await checkNewName(deps, wish.name, check)
+        const { note } = await checkNewName(deps, request.name, check)
+        const warning = await withDownloads(deps, real, { note, download: options.download, signal })
         return {
-          name: await share({ ...wish, hasEntries: hasEntries ?? false, signal }, options.private),
+          name: await share({ ...request, hasEntries: hasEntries ?? false, signal }, options.private),
           path: real,
           ...warning,
         }
       }),
-    open: (name, path, { mode = 'both', only, lean, ...options } = {}) =>
-      operations.run(options, async (signal) => {
-        requireChoice('mode', mode, modes)
-        requireFlag('lean', lean)
-        const typed = only === undefined ? undefined : readSelection(only)
-        const real = await deps.placeOf(path)
-        // Without a file list the paths are taken as typed, and opening reports what else is wrong.
-        using handle =
-          typed &&
-          (await needFolders()
-            .read(name, signal)
-            .catch(() => void signal.throwIfAborted()))
-        const selection = handle && (await selectionIn(handle.folder, typed))
-        const join = (): Promise<OpenFolder> =>
-          needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
-        const folder = await join().catch(async (error: unknown) => {
-          if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
-          // Access to a private folder may have been granted a moment ago.
-          await catchUp(deps.needOnline(), deps.clock, signal)
-          return await join()
-        })
-        const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
-        return { name: folder.options.name, path: real, ...(selection && { missing: selection.missing }), ...existing }
-      }),
+    open: opening(deps),
     set: settings(deps),
   }
+}
+
+function opening(deps: Deps): PeerFolders['open'] {
+  const { operations, needFolders } = deps
+  return (name, path, { mode = 'both', only, lean, ...options } = {}) =>
+    operations.run(options, async (signal) => {
+      requireChoice('mode', mode, modes)
+      requireFlag('lean', lean)
+      const typed = only === undefined ? undefined : readSelection(only)
+      const real = await deps.placeOf(path)
+      const warning = await withDownloads(deps, real, { download: options.download, signal })
+      // If the folder's file list cannot be read, use the selected paths as typed. Opening it reports the real error.
+      using handle =
+        typed &&
+        (await needFolders()
+          .read(name, signal)
+          .catch(() => void signal.throwIfAborted()))
+      const selection = handle && (await selectionIn(handle.folder, typed))
+      const join = (): Promise<OpenFolder> =>
+        needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
+      const folder = await join().catch(async (error: unknown) => {
+        if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
+        // Access to a private folder may have been granted a moment ago.
+        await catchUp(deps.needOnline(), deps.clock, signal)
+        return await join()
+      })
+      const existing = await comparisonOf(deps, () => needFolders().get(name), { signal })
+      return {
+        name: folder.options.name,
+        path: real,
+        ...(selection && { missing: selection.missing }),
+        ...existing,
+        ...warning,
+      }
+    })
+}
+
+/** Adds the warnings about files stored only in a cloud to a note. Throws DOWNLOAD_NEEDED. */
+async function withDownloads(
+  { environment }: Deps,
+  path: string,
+  { note, ...options }: Abortable & { note?: string | undefined; download: boolean | undefined },
+): Promise<{ note?: string }> {
+  requireFlag('download', options.download)
+  const notes = [...(await checkDownloads(environment, path, options)), ...(note ? [note] : [])]
+  return notes.length > 0 ? { note: notes.join('; ') } : {}
 }
 
 function settings(deps: Deps): PeerFolders['set'] {
@@ -181,7 +207,7 @@ function settings(deps: Deps): PeerFolders['set'] {
 
 function folderMethods(deps: Deps): PeerFolders {
   const { operations, needFolders } = deps
-  const listings = new Listings()
+  const listings = new ListingCache()
   const statusOf = (folder: OpenFolder, signal: AbortSignal, measures = false): Promise<FolderInfo> =>
     fullStatusOf(deps, folder, { signal, measures })
   return {
@@ -191,7 +217,7 @@ function folderMethods(deps: Deps): PeerFolders {
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const folders = needFolders()
-        // Scripts check that a folder is still synchronized here by its status.
+        // Fail for a closed folder, because scripts use its status to check that it is still synchronized here.
         if (name !== undefined) await folders.requireNotClosed(name, { signal })
         using handle = name === undefined ? undefined : await folders.read(name, signal)
         for (const folder of handle ? [handle.folder] : folders.all()) {
@@ -226,6 +252,7 @@ function folderMethods(deps: Deps): PeerFolders {
         deps.mounts().requireNone(folders.need(name))
         if (folders.need(name).options.path === undefined)
           await requireReplicated({ clock: deps.clock, folders }, name, { signal })
+        await commitPendingDeletions(deps.clock, folders.get(name), signal)
         const closed = folders.need(name).options
         await folders.close(name)
         return { name: closed.name, path: closed.path ?? '' }
@@ -233,7 +260,7 @@ function folderMethods(deps: Deps): PeerFolders {
   }
 }
 
-/** For `get` of a REF that leads into a shared folder: where its permissions and times are. Undefined for any other. */
+/** For `get`: looks up the permissions and times of files under a REF. Undefined if the REF is not in a folder. */
 export async function attributesOfRef(
   folders: AllFolders | undefined,
   reader: BlockReader,
@@ -245,7 +272,7 @@ export async function attributesOfRef(
   return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
 }
 
-/** Takes a path without links: with them, one folder has many. */
+/** Refuses a path in the home directory, a store disk or a mount. Its symbolic links must be resolved already. */
 async function requireOutside({ home, store, environment }: PeerFoldersDeps, path: string): Promise<void> {
   requireNoDisk(store, path)
   await requireNoMount({ store, environment }, path)
@@ -303,11 +330,11 @@ async function fullStatusOf(
 ): Promise<FolderInfo> {
   const { id } = folder.options
   const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
-  // First, so that a change that is shared meanwhile is counted in one of the two.
+  // Read the mounts before the folder, so that a change that moves from one to the other is not missed by both.
   const mounts = await deps.mounts().infos(folder)
   const { replication, ...status } = await commonStatusOf(folder, signal)
   const converting = deps.needFolders().conversions.obstacleOf(id)
-  // The copies that others keep are not those of this directory any more.
+  // Omit `replication` once access is revoked: the copies on other machines no longer match this directory.
   const info: FolderInfo = {
     ...status,
     ...(await spaceOf(folder, { measures, signal })),

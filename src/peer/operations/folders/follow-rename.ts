@@ -1,27 +1,28 @@
-// Access keys and links name a folder. When it gives up its name to an unrelated folder, those of this machine follow it, or they
-// would open the other one.
+// Updates this machine's access keys and links when a folder is renamed because an unrelated folder has its name. They
+// refer to folders by name, and would otherwise give access to the other folder.
+
+import type { Records } from '../../../content/records/records.ts'
+import type { Store } from '../../../content/store/open.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { TransactionalTable } from '../../../core/ports.ts'
 import { decoded } from '../../../folders/registry/definitions.ts'
-import type { BeforeFolderRename } from '../../node/folders.ts'
-import type { Records } from '../../../content/records/records.ts'
-import type { Store } from '../../../content/store/open.ts'
 import { keyPrefix, storedKeys } from '../../access-keys/record.ts'
-import { KeptLinks } from '../../links/link-table.ts'
+import { LinkTable } from '../../links/link-table.ts'
+import type { BeforeFolderRename } from '../../node/folders.ts'
 
 export function followingRenames(store: Pick<Store, 'table'>): BeforeFolderRename {
   return ({ records, members }, from, to) =>
     followRename({ records, self: members.self, links: store.table('links') }, from, to)
 }
 
-/** Can be repeated. */
+/** Idempotent. */
 async function followRename(
   { records, self, links }: { records: Records; self: PeerId; links: TransactionalTable },
   from: string,
   to: string,
 ): Promise<void> {
-  const kept = new KeptLinks(links)
+  const kept = new LinkTable(links)
   for (const link of kept.all()) {
     const ref = normalizeRef(link.ref).normalize('NFC')
     if (link.follows && `${ref}/`.startsWith(`${from}/`)) await kept.put({ ...link, ref: to + ref.slice(from.length) })

@@ -1,13 +1,13 @@
-// The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for them first.
-// hidden-text.ts has the sentences.
+// The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for
+// them first. The messages about them are in hidden-text.ts.
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { folderPrefix } from '../../../folders/registry/definitions.ts'
+import { levelIn, readersIn } from '../../../network/rights/state.ts'
 import { NodeError } from '../../home/errors.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
-import { levelIn, readersIn } from '../../../network/rights/state.ts'
 import type { AccessDeps } from './access.ts'
 import { requireFlag } from './arguments.ts'
 import { accessAdvice, possibleNamesake } from './hidden-text.ts'
@@ -21,7 +21,7 @@ export function folderHidden({ operations, needOnline, clock }: AccessDeps): Pee
     })
 }
 
-/** With `name`, only those that could have it. A folder that was granted counts until its keys and its record have arrived. */
+/** With `name`, only folders that could have that name. A granted folder is hidden until its keys and record arrive. */
 async function hiddenFolders(
   { components, machines, folders }: Online,
   name: string | undefined,
@@ -42,7 +42,7 @@ async function hiddenFolders(
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
-    // It stays in the ledger after a kit has restored it as a new folder.
+    // Skip a folder without writers: it stays in the ledger even after a kit has restored it as a new folder.
     if (name === undefined && writers.length === 0) continue
     converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
     const known = keys.nameOf(id) ?? converted?.get(id)
@@ -58,8 +58,9 @@ async function hiddenFolders(
 }
 
 /**
- * An empty directory is probably meant to receive the hidden folder, so it is refused with CONFIRMATION_NEEDED. Anything else gets a
- * warning, because programs must be able to create folders beside private ones.
+ * Checks whether a hidden folder may have this name. If so, an empty directory was probably meant to receive it, and is
+ * refused with CONFIRMATION_NEEDED. Anything else only gets a warning, because programs must still be able to create
+ * folders in a cluster that has private ones.
  */
 export async function checkNewName(
   { needOnline, clock }: AccessDeps,

@@ -4,19 +4,20 @@
 import type { FolderChange } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { codeOf } from '../../../base/errors.ts'
-import { limits } from '../../../core/limits.ts'
 import { timeOf } from '../../../core/units.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { historyWithBucket } from '../../../folders/bucket/past.ts'
 import type { Change } from '../../../folders/map/changes.ts'
 import { changedSince } from '../../../folders/map/history.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { changedSinceSnapshot } from '../../../folders/snapshots/compare.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { OnlineDeps } from '../../node/online.ts'
 import { requireNoMount } from '../../mounts/places.ts'
+import type { OnlineDeps } from '../../node/online.ts'
+import { commitPendingDeletions } from '../barrier.ts'
 import { requireFlag, requireTimeOrSnapshot } from './arguments.ts'
 import type { FolderFilesDeps } from './files.ts'
 import { pathOf } from './files.ts'
+import { fileLimits } from './limits.ts'
 import { type LockedDeps, restoreCopy } from './locked.ts'
 import { restoreInPlace } from './restore.ts'
 
@@ -27,8 +28,9 @@ export function folderHistory(
 ): Pick<PeerFolders, 'versions' | 'diff' | 'restore' | 'purge'> {
   const { clock, operations, needFolders } = deps
   return {
-    versions: (name, file, { most = limits.folderVersionsShown, ...options } = {}) =>
+    versions: (name, file, { most = fileLimits.folderVersionsShown, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
+        await commitPendingDeletions(clock, needFolders().get(name), signal)
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
         const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
@@ -36,6 +38,7 @@ export function folderHistory(
       }),
     diff: (name, sinceMs, { snapshot, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
+        await commitPendingDeletions(clock, needFolders().get(name), signal)
         using handle = await needFolders().read(name, signal)
         const { nodes, state } = handle.folder.state
         requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
@@ -55,9 +58,10 @@ export function folderHistory(
           throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
         if (options.locked && output === undefined)
           throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
-        // A copy may come from locked states, which must stay readable without the cluster's records.
+        // When writing to `output`, ignore most errors here: locked states must stay readable without the cluster.
         try {
           await needFolders().requireUnambiguous(name, { signal })
+          await commitPendingDeletions(clock, needFolders().get(name), signal)
         } catch (error) {
           if (output === undefined || codeOf(error) === 'FOLDER_EXISTS') throw error
         }
@@ -73,6 +77,7 @@ export function folderHistory(
     purge: (name, file, options = {}) =>
       operations.run(options, async (signal) => {
         await needFolders().requireUnambiguous(name, { signal })
+        await commitPendingDeletions(clock, needFolders().get(name), signal)
         const versions = await needFolders().history.purge(name, pathOf(file), signal)
         const snapshots = await snapshotsAfterPurge(needFolders(), name, pathOf(file), signal)
         const folder = needFolders().get(name)

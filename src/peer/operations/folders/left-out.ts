@@ -1,17 +1,17 @@
-// Counts the files of a restore that are in the directory, and names the others with their reasons. It asks the disk's index, since
-// a state also lists what a disk never writes.
+// Counts the restored files that were written to the directory, and lists the others with a reason. It uses the disk's
+// index, because a folder's state also contains files that this machine never writes.
 import type { LeftOutFiles } from '../../../api/folder-restore.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { limits } from '../../../core/limits.ts'
 import { wantedBetween } from '../../../folders/map/differences.ts'
 import type { Directory } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { fileLimits } from './limits.ts'
 
 interface Counting extends Abortable {
   clock: Clock
-  /** Only the files that differ from this directory count. */
+  /** The top of an earlier state of the folder. If set, only files that differ from it are counted. */
   since?: Directory | undefined
   /** The paths whose content no holder could give. */
   lost?: ReadonlySet<string>
@@ -31,7 +31,7 @@ export async function countWritten(
     if (why === undefined) {
       written.files++
       written.size += item.sizeBytes
-    } else if (++leftOut.files <= limits.folderRestoredListed)
+    } else if (++leftOut.files <= fileLimits.folderRestoredListed)
       leftOut.listed.push({ path, why: lost?.has(path) ? 'the holders could not give all of it' : why })
   }
   return { ...written, ...(leftOut.files > 0 && { leftOut }) }

@@ -1,5 +1,5 @@
-// Directory listings by name, cached and updated from the differences between states. Paging through a large directory, or
-// uploading into it, therefore reads it only once.
+// Caches the listings of a folder's directories, and updates them from the differences between states. Paging through
+// a large directory, or uploading into it, therefore reads it only once.
 
 import type { FolderEntry } from '../../../api/folder-files.ts'
 import { Lru } from '../../../base/lru.ts'
@@ -17,17 +17,20 @@ interface Listing {
   entries: Entries
 }
 
-export class Listings {
+export class ListingCache {
   readonly #cached = new Lru<string, Listing>(fileLimits.entriesCached, ({ entries }) => entries.size + 10)
 
-  /** Empty if the path leads to no directory. The same map is returned for as long as the directory is unchanged and cached. */
+  /**
+   * A directory's entries by name; empty if the path is not a directory. The same `Map` object is returned for as long
+   * as the directory is unchanged and cached.
+   */
   async at({ options, state }: OpenFolder, names: readonly string[]): Promise<{ entries: Entries; version: string }> {
     const { nodes } = state
     const directory = names.length === 0 ? state.state.top : (await nodes.shownAt(state.state.top, names))?.below
     if (!directory) return { entries: new Map(), version: '' }
     const key = [options.id, ...names].join('/')
     const before = this.#cached.get(key)
-    // The blocks of the earlier state may have been collected.
+    // The update can fail, because the blocks of the earlier state may have been garbage collected.
     const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
     const entries =
       updated ??
@@ -41,7 +44,7 @@ export class Listings {
   }
 }
 
-/** Undefined if there are conflict copies, whose names depend on other rows. */
+/** Brings a cached listing up to date. Undefined if there are conflict copies, whose names depend on other entries. */
 async function update(
   nodes: Nodes,
   before: Listing,

@@ -1,4 +1,4 @@
-// What this machine keeps of a folder and whether it synchronizes: the selection, lean mode, pause and resume.
+// Folder settings that apply only to this machine: which paths are selected, and whether synchronization is paused.
 import { sep } from 'node:path'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { wholeFolder } from '../../../folders/offline/offline-files.ts'
@@ -38,13 +38,13 @@ export function localOptions({
   }
 }
 
-/** Accepts this system's separator too. Throws SELECTION_INVALID. */
+/** Parses a list of selected paths, written with `/` or this system's separator. Throws SELECTION_INVALID. */
 export function readSelection(only: readonly string[]): string[] | undefined {
   const withSlashes = (path: string): string => (typeof path === 'string' ? path.replaceAll(sep, '/') : path)
   return parseSelection(Array.isArray(only) ? only.map(withSlashes) : only)
 }
 
-/** The selection as the folder spells it. Undefined is all of the folder. */
+/** Matches the selected paths to their spelling in the folder. Undefined selects the whole folder. */
 export async function selectionIn(
   { state }: OpenFolder,
   only: readonly string[] | undefined,

@@ -1,5 +1,5 @@
-// `folder locks`: the folders that have locked data on this machine, and the snapshots and states of one of them.
-// Their labels are what `folder restore` takes.
+// `folder locks` lists the folders that have locked data on this machine, or the locked snapshots and states of one
+// folder. Each snapshot and state has a label that can be passed to `folder restore`.
 import type { LockedFolderInfo } from '../../../api/folder-snapshots.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { timeOf } from '../../../core/units.ts'

@@ -1,4 +1,4 @@
-// What this machine keeps because of locks, and writing it out. None of it needs the folder, or a membership.
+// Lists and restores the locked data on this machine. This works even if the folder or the membership is gone.
 // src/folders/locks/locked-folder.ts reads the states.
 
 import type { RestoredFolder } from '../../../api/folder-restore.ts'
@@ -6,21 +6,21 @@ import type { LockedData, LockedFolderInfo } from '../../../api/folder-snapshots
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import { lastDateMs, timeOf } from '../../../core/units.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import type { Pool } from '../../../content/pins/pool.ts'
+import { lastDateMs, timeOf } from '../../../core/units.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import { LockedFolder, labelOfState, type Seen } from '../../../folders/locks/locked-folder.ts'
 import { hasBrokenLock } from '../../../folders/locks/state-locks.ts'
 import { Nodes } from '../../../folders/map/nodes.ts'
 import type { RestoreStep } from '../../../folders/map/restore.ts'
 import type { Directory } from '../../../folders/map/types.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { typedIdOf } from '../../../folders/registry/namesakes.ts'
 import { findListed } from '../../../folders/snapshots/labels.ts'
+import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Components } from '../../node/assemble.ts'
 import type { Online, OnlineDeps } from '../../node/online.ts'
-import type { Pool } from '../../../content/pins/pool.ts'
-import { isPrivateId } from '../../../network/rights/statement.ts'
 import { gapsOf, type RestoreRequest, restoreTo, writeDirectory } from './restore.ts'
 
 export interface LockedDeps extends Pick<OnlineDeps, 'store'> {
@@ -35,7 +35,7 @@ function poolOf({ pins, vault }: Components, id: string): Pool {
   return ((isPrivateId(id) && vault()?.pins) || pins).pool
 }
 
-/** It reads nothing from disk. */
+/** The folders that have locked data on this machine. It reads nothing from disk. */
 export function lockedHere({ pins, vault, keys }: Components): LockedFolderInfo[] {
   return [pins, vault()?.pins ?? []].flat().flatMap(({ pool, pool: { locks } }) =>
     locks.sets().map(({ set: id, name: seen, sizeBytes, remainingMs, hasHold, isCapped }) => {
@@ -79,7 +79,7 @@ function nothingLocked(name: string): FoldersError {
   return new FoldersError('FOLDER_UNKNOWN', why)
 }
 
-/** Writes a copy from the folder, or from the locked states if the folder cannot give it or has lost a lock. */
+/** Restores to `output`. Uses locked states if asked to, or if the live folder fails or has lost locked content. */
 export async function restoreCopy(deps: LockedDeps, name: string, request: Request): Promise<RestoredFolder> {
   const kept = lockedFolders(deps.needOnline().components, deps.store, name, request)
   const fromFolder = async (): Promise<RestoredFolder> =>
@@ -120,7 +120,7 @@ async function isTampered(
   return await hasBrokenLock(nodes, found.state, state.state, deps.needOnline().components.pins.pool.locks.now)
 }
 
-/** Of several folders with one name, the last that had arrived by then. */
+/** The locked state at `atMs`. If several folders had the name, uses the newest that this machine had seen by then. */
 async function stateAt(
   kept: readonly LockedFolder[],
   atMs: number,

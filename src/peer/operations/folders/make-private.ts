@@ -14,11 +14,11 @@ import { isInForce, stateLocksSince } from '../../../folders/locks/state-locks.t
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import { readersOf } from '../../../folders/private/access.ts'
 import { NodeError } from '../../home/errors.ts'
+import { plainLinks } from '../../links/plain-links.ts'
 import type { Components } from '../../node/assemble.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { linksAt, type PlainLink } from '../../node/link-lists.ts'
 import type { OnlineDeps } from '../../node/online.ts'
-import { plainLinks } from '../../links/plain-links.ts'
 import { type AccessDeps, ownRecoveryKey } from './access.ts'
 import { requireFlag } from './arguments.ts'
 import { lockedOf } from './locked.ts'
@@ -48,7 +48,7 @@ export function requireConversionOptions(
 /** Throws ROLE_REFUSED, FOLDER_UNKNOWN, UPGRADE_NEEDED, CONFIRMATION_NEEDED, DISK_FULL and FOLDER_PAUSED. */
 export async function makePrivate(deps: MakePrivateDeps, name: string, options: Options): Promise<Converted> {
   const [folders, online, { signal }] = [deps.needFolders(), deps.needOnline(), options]
-  // Every member must be granted the folder, also one that has just joined.
+  // Refresh the member list, so that a member that has just joined is granted access too.
   await catchUp(online, deps.clock, signal)
   folders.plain.guard.requireRight('makePrivate')
   const readersIn = (id: string): PeerId[] => readersOf(online.components, id).map(({ peer }) => peer)
@@ -79,7 +79,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
   return { changed: true, readers: readersIn(id), ...found }
 }
 
-/** The state also shows the locks that only other machines hold. */
+/** Whether a lock is in force. Also checks the folder's state, which shows locks that only other machines enforce. */
 async function hasLocks(components: Components, { ids, state }: OpenFolder): Promise<boolean> {
   if (lockedOf(components, ids).locked) return true
   for await (const lock of stateLocksSince(state.nodes, undefined, state.state))
@@ -129,7 +129,7 @@ async function affectedBy(
   return { affected: [...keys, ...links], unasked: members.filter((_, at) => !answers[at]) }
 }
 
-/** Those that name the folder, and those that show some of its content under another REF. */
+/** The links whose REF is in the folder, and the links that expose some of its content under another REF. */
 async function linksInto<T extends PlainLink>(
   { store, linksOf, clock, random }: MakePrivateDeps,
   { options, state }: OpenFolder,

@@ -1,5 +1,5 @@
-// The sentences with which `folder status`, `status` and `doctor` report a mass change.
-// Nothing parses them.
+// The sentences with which `folder status`, `status` and `doctor` report a mass change: many of a folder's files were
+// deleted or rewritten in a short time, as by ransomware. No program parses these sentences.
 import type { MassChange } from '../../../api/folder-snapshots.ts'
 import { shellWord } from '../../../base/shell-word.ts'
 import type { Trouble } from '../../../core/member.ts'

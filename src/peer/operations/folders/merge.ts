@@ -1,5 +1,5 @@
-// `folder merge`: two folders become one, with the files and versions of both. The IDs of one are added to the definition of the
-// other, and every machine then merges their states as it merges those of two machines.
+// `folder merge`: two folders become one, with the files and versions of both. The source's IDs are added to the
+// target's definition. Every machine then merges the two states, just as it merges changes from another machine.
 import type { PeerFolders } from '../../../api/operations.ts'
 import { folderName } from '../../../core/input/names.ts'
 import { times } from '../../../core/times.ts'
@@ -18,14 +18,14 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
       const both = [source.folder, target.folder] as const
       requireMergeable(...both)
       await folders.plain.history.requireUnlocked(source.folder.options.name, { signal })
-      await target.folder.state.requireUpgraded('merging folders', { signal })
+      await target.folder.state.policy.requireUpgraded('merging folders', { signal })
       const [from, to] = [source.folder.options, target.folder.options]
       const periods = both.map(({ retention }) => retention.keepMs)
       if (periods[0] !== periods[1])
         for (const { options } of both)
           await folders.plain.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
       await folders.plain.names.merge(from.name, to.name, { signal })
-      // Nobody may have the first one open.
+      // Merge the source's state here, because no machine may have that folder open to do it.
       const root = source.folder.state.cid
       if (root) await folders.plain.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
       const closed = from.path !== undefined && to.path !== undefined && { closed: from.path }

@@ -1,4 +1,5 @@
-// Decides under which name new content goes into a directory. Only content counts: a phone reuses names and changes times. Pure.
+// Chooses the name under which an uploaded file is stored in a directory. Duplicates are detected by content alone,
+// because phones reuse names and change modification times. There is no I/O here.
 
 import type { FolderEntry } from '../../../api/folder-files.ts'
 import type { PlacedFile } from '../../../api/folder-uploads.ts'
@@ -8,10 +9,10 @@ import { nameBeside } from '../../../folders/map/conflict-names.ts'
 type Occupant = Pick<FolderEntry, 'type' | 'cid'>
 type Occupants = ReadonlyMap<string, Occupant>
 
-/** For each listing, its names by their folded form. */
+/** For each listing, maps names with case and Unicode form normalized to their stored spelling. */
 const spellings = new WeakMap<Occupants, Map<string, string>>()
 
-/** A directory with what one change adds to it. Names that differ only in case or Unicode form are one name, as on macOS. */
+/** A directory's entries plus those that one change adds. As on macOS, names ignore case and Unicode form. */
 export class Contents {
   readonly #listed: Occupants
   readonly #added = new Map<string, Occupant>()
@@ -21,7 +22,7 @@ export class Contents {
     this.#listed = listed
   }
 
-  /** The entry that has this name, with the spelling in which it is stored. The exact spelling comes first. */
+  /** The entry that has this name, with the spelling in which it is stored. An exact match is preferred. */
   find(wanted: string): (Occupant & { name: string }) | undefined {
     const name = this.#get(wanted) ? wanted : this.#spellingOf(foldedName(wanted))
     return name === undefined ? undefined : { ...this.#get(name)!, name }
@@ -51,7 +52,7 @@ export class Contents {
 export interface Arrival {
   name: string
   cid: string
-  /** The same content under any name counts as this file. */
+  /** Skip the upload if the directory has the same content under any name. */
   anyName?: boolean | undefined
   /** Another file of this name is replaced. A directory never is. */
   replace?: boolean | undefined

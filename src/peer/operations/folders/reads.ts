@@ -1,21 +1,21 @@
-// Reads a folder's content by path. A CID only selects among the versions of that path, so whoever may read one folder cannot use
-// it to reach another. A lookup reads a few map nodes for each level of the path, whatever the size of the directories.
+// Reads a folder's content by path. A CID only selects among the versions of that path, so a client with access to one
+// folder cannot use it to read another. A lookup reads a few map nodes per path level, however large the directories.
 import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { zipOf } from '../../../content/files/read/zip.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import type { Directory, Row } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { Item } from '../../../folders/types.ts'
 import { NodeError } from '../../home/errors.ts'
-import type { Operations } from '../in-flight.ts'
-import type { Reading, Resolved } from '../reading.ts'
 import { thumbnailSizeOf } from '../../thumbnails/sizes.ts'
 import type { Thumbnails } from '../../thumbnails/thumbnails.ts'
+import type { Operations } from '../in-flight.ts'
+import type { Reading, Resolved } from '../reading.ts'
 
 export interface FolderReadsDeps {
   clock: Clock
@@ -25,7 +25,7 @@ export interface FolderReadsDeps {
   needFolders: () => AllFolders
 }
 
-/** What is or was at a path. */
+/** The current or an earlier entry at a path. */
 export interface Located {
   /** The last name of the path, or the folder's. */
   name: string
@@ -73,7 +73,7 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
   }
 }
 
-/** What is at a path now, or its version with this CID. Throws FOLDER_PATH_UNKNOWN, and what opening the folder throws. */
+/** The current entry at a path, or its version with this CID. Throws FOLDER_PATH_UNKNOWN, and errors from opening. */
 export async function locate(
   folders: AllFolders,
   { name, file, cid }: { name: string; file: string; cid?: string | undefined },
@@ -102,7 +102,7 @@ async function currentOf({ state: { nodes, state } }: OpenFolder, names: string[
 
 async function versionOf(folder: OpenFolder, names: string[], cid: string): Promise<Found | undefined> {
   const matches = (other: CID | undefined) => other?.toString() === cid
-  // A conflict copy has no row under the name that it is shown by.
+  // Check the current entry first, because the map does not store a conflict copy under its displayed name.
   const current = await currentOf(folder, names)
   if (current && matches(current.item.type === 'folder' ? current.below?.picture : current.item.cid)) return current
   const { nodes, state } = folder.state

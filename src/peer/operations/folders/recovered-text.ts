@@ -34,7 +34,7 @@ export function recoveredText({ files, path, changed }: RecoveredFolder): string
   return `${counted(files, 'file')} in ${path}${when}`
 }
 
-/** One sentence for each of the first reasons. */
+/** One sentence for each reason why files were left out, up to `pathsNamed` reasons. */
 export function leftOutTexts({ leftOut }: Pick<RecoveredFolder, 'leftOut'>): string[] {
   const groups = [...Map.groupBy(leftOut?.listed ?? [], ({ why }) => why)].slice(0, pathsNamed)
   const rest = groups.reduce((count, [, some]) => count - some.length, leftOut?.files ?? 0)

@@ -1,15 +1,15 @@
-// Waits until a recovered folder is in its directory, and says what it lacks.
-// A recovery key and a kit both end here.
+// Waits until a recovered folder has been written to its directory, and reports the missing files. This is the last
+// step of a recovery, whether it uses a recovery key or a kit.
 
 import type { RecoveredFolder } from '../../../api/folder-access.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { limits } from '../../../core/limits.ts'
 import { times } from '../../../core/times.ts'
 import { timeOf } from '../../../core/units.ts'
 import { lockedText, type Recovered } from '../../../folders/private/recovery.ts'
 import { searchLostFiles } from '../../../folders/replication/lost-files.ts'
 import { countWritten } from './left-out.ts'
+import { fileLimits } from './limits.ts'
 
 export async function writtenOut(
   { folder, altered, substituted }: Recovered,
@@ -24,7 +24,7 @@ export async function writtenOut(
   if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
     await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
     const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)
-    while (isRetrying()) await sleep(clock, times.folderDiskLookMs, signal)
+    while (isRetrying()) await sleep(clock, times.folderDiskPollMs, signal)
   }
   const { why, failure, missing } = disk.status()
   const unwritten = why ?? failure ?? (missing.files > (lost?.files ?? 0) ? missing.why : undefined)
@@ -35,10 +35,10 @@ export async function writtenOut(
     ...(latestMs !== undefined && { changed: timeOf(latestMs) }),
     ...(unwritten !== undefined && { unwritten }),
     ...(substituted.length > 0 && {
-      earlier: { files: substituted.length, paths: substituted.slice(0, limits.folderRestoredListed) },
+      earlier: { files: substituted.length, paths: substituted.slice(0, fileLimits.folderRestoredListed) },
     }),
     ...(lost?.files && { lostPaths: lost.paths }),
-    // The version that a substitute has replaced is the lost file.
+    // A file that was replaced by an earlier version counts as a lost file, not as a lost version.
     lostFiles: (lost?.files ?? 0) + substituted.length,
     lostVersions: Math.max(0, (lost?.versions ?? 0) - substituted.length),
   }

@@ -1,6 +1,7 @@
-// `folder set --path`: decides whether a folder's files have to be moved or are at the new path already, and copies them if that is
-// on another file system. The folder goes on running during the copy, so an interruption changes nothing.
-import { dirname, isAbsolute, sep } from 'node:path'
+// `folder set --path`: decides whether a folder's files have to be moved or are at the new path already. A move to
+// another file system is a copy. The folder keeps using the old directory until the copy is complete, so an
+// interruption is harmless.
+import { basename, dirname, isAbsolute, join, sep } from 'node:path'
 import type { Relocated } from '../../../api/folder-held.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -17,7 +18,7 @@ import { withDirectory } from './local-options.ts'
 
 type Deps = Pick<FolderFilesDeps, 'needFolders' | 'clock' | 'home'> & { placeOf: (path: string) => Promise<string> }
 
-/** Two copies into one directory would remove each other's files. */
+/** The sources and targets of moves in progress. Two moves into one directory would remove each other's files. */
 const busyPaths = new Set<string>()
 
 /** Throws FOLDER_EXISTS, NOT_DIRECTORY, FILE_IN_USE, REQUEST_INVALID and what the disks throw. */
@@ -45,6 +46,7 @@ export async function relocateIfAsked(
         'REQUEST_INVALID',
         `'${to}' contains the folder's present directory, and all else in it would be shared`,
       )
+    await requireNoParent(folder, to, join(to, basename(from)))
     if (isMoving) await move(deps, name, { from, to }, options)
     else await folders.relocate(name, { from, to, way: 'find' })
     const isLeft = (await namesIn(from).catch(() => [])).length > 0
@@ -55,13 +57,25 @@ export async function relocateIfAsked(
   }
 }
 
+/** Refuses the parent of the folder's directory: after `mv photos /disk/`, the path is `/disk/photos`, not `/disk`. */
+async function requireNoParent({ state }: OpenFolder, to: string, inner: string): Promise<void> {
+  const knownIn = async (path: string): Promise<number> =>
+    (await state.nodes.rowsOf(state.state.top?.names, await namesIn(path).catch(() => []))).size
+  if (await state.nodes.shownAt(state.state.top, [basename(inner)])) return
+  if ((await knownIn(inner)) <= (await knownIn(to))) return
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `the folder's files are in '${inner}', so give that path; with '${to}', all else in it would be shared`,
+  )
+}
+
 async function isVacant(path: string): Promise<boolean> {
   const stats = await describe(path)
   if (stats && !stats.isDirectory()) throw new FilesError('NOT_DIRECTORY', `'${path}' is not a directory`)
   return !stats || (await namesIn(path)).every((name) => name === stagingName || name === 'lost+found')
 }
 
-/** Also shares the latest changes there: after the move, a missing file is fetched. */
+/** Whether the old directory still has the folder. Scans it first, or the move would bring back just-deleted files. */
 async function hasItsFiles({ disk, options }: OpenFolder, { signal }: LongOptions): Promise<boolean> {
   if ((await namesIn(options.path!).catch(() => [])).length === 0) return false
   await disk
@@ -100,7 +114,7 @@ async function move(
   }
 }
 
-/** Not from, to or across a mount point, which two paths on one device can have between them too. */
+/** Whether a rename can do the move. It fails from, to or across a mount point, even within one device. */
 async function mayRename(from: string, to: string): Promise<boolean> {
   const mounts = await readMounts()
   const mountOf = (path: string): string => (mounts.has(path) || dirname(path) === path ? path : mountOf(dirname(path)))

@@ -1,5 +1,5 @@
-// Restoring a folder or a path in it: planning, checking that the content can be had, and then changing the folder or writing a copy.
-// src/folders/map/past.ts decides what each name had at the time.
+// Restores a folder or a path in it: plans the restore, checks that the content is available, and then changes the
+// folder or writes a copy. src/folders/map/past.ts determines the content of each path at the given time.
 
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -8,13 +8,11 @@ import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import { limits } from '../../../core/limits.ts'
-import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
 import { resolvePath } from '../../../content/files/read/resolve.ts'
 import { writeTo } from '../../../content/files/write/write.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import type { BlockReader } from '../../../core/ports.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import type { ChangeOptions } from '../../../folders/ignore/protection.ts'
 import { folderLimits } from '../../../folders/limits.ts'
@@ -24,9 +22,11 @@ import { destinationsOf } from '../../../folders/map/renames.ts'
 import type { RestoreOptions, RestoreStep } from '../../../folders/map/restore.ts'
 import type { Directory, Dot, Entry, Version } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { undoing } from '../../../folders/snapshots/extent.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { planUndo } from '../../../folders/snapshots/undo.ts'
 import { writable } from './files.ts'
 import { countWritten } from './left-out.ts'
+import { fileLimits } from './limits.ts'
 
 export interface RestoreRequest extends ChangeOptions, Pick<RestoreOptions, 'deletedOnly' | 'undo'> {
   names: string[]
@@ -73,7 +73,8 @@ export async function restoreInPlace(
   }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {
     const { path, mode, only, lean } = folder.options
-    // Opened anew, it knows nothing of what lay there, and takes nothing for deleted. Nobody may interrupt it half-way.
+    // The directory was removed. Reopening the folder resets its index, so the missing files do not count as deleted.
+    // No signal is passed, because an abort between the two calls would leave the folder closed.
     await folders.close(typed)
     const reopened = await folders.join({ name: typed, path, mode, only, lean })
     await untilWritten(reopened)
@@ -89,10 +90,10 @@ export async function restoreInPlace(
 }
 
 function keptOf({ kept = [] }: { kept?: string[] }): Pick<Report, 'kept'> {
-  return kept.length > 0 ? { kept: { files: kept.length, paths: kept.slice(0, limits.folderRestoredListed) } } : {}
+  return kept.length > 0 ? { kept: { files: kept.length, paths: kept.slice(0, fileLimits.folderRestoredListed) } } : {}
 }
 
-/** A file whose history does not say what it had is left out, and reported. */
+/** Writes a copy to `output`. A file whose content at that time is unknown is left out and reported. */
 export async function restoreTo(
   { folders, random }: { folders: AllFolders; random: Random },
   name: string,
@@ -106,7 +107,7 @@ export async function restoreTo(
   const source = { reader: state.reader, nodes: state.nodes, random, bring: (cid: CID) => state.bring(cid, { signal }) }
   const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
   const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
-  const { path, files } = await (how.source ? write(how.source) : state.picture(names, atMs, write, how))
+  const { path, files } = await (how.source ? write(how.source) : state.withTreeAt(names, atMs, write, how))
   return { name, path, files, ...gapsOf(steps) }
 }
 
@@ -137,13 +138,20 @@ async function optionsOf(
   if (snapshot !== undefined) {
     const kept = await folder.kept.snapshots.open(snapshot, { signal })
     const source = kept.top
-    if (names.length > 0 && !(await folder.state.nodes.shownAt(source, names)))
-      throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${names.join('/')}'`)
-    if (!affectedOnly) return { source, deletedOnly, protectsRules, signal }
-    if (kept.kind !== 'massChange')
+    if (affectedOnly && kept.kind !== 'massChange')
       throw new FoldersError('SNAPSHOT_INVALID', `the snapshot '${snapshot}' does not belong to a mass change`)
     const all = (await folder.kept.snapshots.list()).map((one) => one.snapshot)
-    const steps = await undoing({ nodes: folder.state.nodes, top: folder.state.state.top }, kept, all)
+    const [{ nodes, state }, path] = [folder.state, names.join('/')]
+    const steps =
+      affectedOnly && kept.kind === 'massChange' ? await planUndo({ nodes, top: state.top }, kept, all) : undefined
+    const isTarget = steps?.moves.values().some((to) => `${to}/`.startsWith(`${path}/`))
+    if (!isTarget && steps?.moves.has(path))
+      throw new FoldersError(
+        'FOLDER_PATH_UNKNOWN',
+        `'${path}' has been moved; restore '${steps.moves.get(path)}' instead`,
+      )
+    if (names.length > 0 && !isTarget && !(await nodes.shownAt(source, names)))
+      throw new FoldersError('FOLDER_PATH_UNKNOWN', `the snapshot '${snapshot}' has nothing at '${path}'`)
     return { source, ...steps, deletedOnly, protectsRules, signal }
   }
   const evidence = await folders.history.evidence(folder, atMs, { signal })
@@ -153,7 +161,7 @@ async function optionsOf(
   return { ...how, allows: ({ path }) => !renamed.has(path) }
 }
 
-/** The paths that seem deleted, but whose files are there under other names. */
+/** The paths that seem to have been deleted since `atMs`, but whose files were only renamed. */
 async function renamedSince(
   { state }: OpenFolder,
   names: readonly string[],
@@ -170,7 +178,7 @@ async function renamedSince(
   return new Set(found.keys().map(({ path }) => path))
 }
 
-/** `skipped`: the paths whose content no machine that is here has. */
+/** Computes a restore without applying it. `skipped` has the paths whose content no reachable machine has. */
 async function plan(
   { state, replication }: OpenFolder,
   names: readonly string[],
@@ -205,7 +213,7 @@ export function gapsOf(steps: readonly RestoreStep[]): Pick<Report, 'gaps'> {
 const hasFile = (entries: readonly Entry[]): boolean => entries.some(({ item }) => item.type !== 'folder')
 
 function listed<T>(all: readonly T[]): T[] {
-  return all.slice(0, limits.folderRestoredListed)
+  return all.slice(0, fileLimits.folderRestoredListed)
 }
 
 function placeOf({ options: { name, path } }: OpenFolder, names: readonly string[]): { name: string; path: string } {

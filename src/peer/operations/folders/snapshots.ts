@@ -1,5 +1,5 @@
-// The operations on the snapshots of a folder, and what status and doctor say about its mass changes.
-// src/folders/snapshots decides what they change, and who may run them.
+// The operations on a folder's snapshots, and the reports of mass changes: many files deleted or rewritten at once,
+// which triggers an automatic snapshot. The logic and the permission checks are in src/folders/snapshots.
 
 import type { CID } from 'multiformats/cid'
 import type { FindingInfo } from '../../../api/findings.ts'
@@ -10,13 +10,13 @@ import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { shellWord } from '../../../base/shell-word.ts'
-import { timeOf } from '../../../core/units.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { timeOf } from '../../../core/units.ts'
 import { folderLimits } from '../../../folders/limits.ts'
 import { versionsIn } from '../../../folders/map/contents.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { findListed, parseLabel } from '../../../folders/snapshots/labels.ts'
 import { snapshotLimits } from '../../../folders/snapshots/limits.ts'
 import type { Report } from '../../../folders/snapshots/reports.ts'
@@ -41,7 +41,7 @@ export function folderSnapshots({
       await snapshots.remove(some, { signal })
       return { name: options.name, removed: some.map((one) => one.name) }
     }
-    // A machine that can only read has reports of its own to dismiss.
+    // A read-only machine can still dismiss its own local reports of mass changes.
     const open = needFolders().get(name)
     const isLocal = open?.access === 'read' && choose(await open.kept.snapshots.list()).every((one) => one.isLocal)
     return isLocal ? await work(open) : await needFolders().write(name, signal, work)
@@ -58,7 +58,8 @@ export function folderSnapshots({
         const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
         if (lockMs !== undefined)
           await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
-        // Another machine's lean files are on its disk alone until they are proven, and only it could keep them.
+        // Until they have proven copies, the files of another machine's lean folder exist only in its directory, where
+        // a snapshot taken here cannot protect them.
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
         const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
         const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
@@ -108,7 +109,7 @@ async function lostFilesIn(
   return count
 }
 
-/** A snapshot includes what was saved just before, here and on the machines that can be reached. Returns what it would lack. */
+/** Brings in the latest changes from this and all reachable machines. Returns those that a snapshot would lack. */
 async function catchUp(folders: AllFolders, name: string, signal: AbortSignal): Promise<FindingInfo[]> {
   const folder = await folders.attach(name, signal)
   folder.requireRunning()

@@ -1,4 +1,4 @@
-// What status and doctor say about the space that a folder's history takes, and about a home that has no room for a folder.
+// Reports, for `status` and `doctor`, how much space a folder's history takes and whether the store is out of room.
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { shellWord } from '../../../base/shell-word.ts'

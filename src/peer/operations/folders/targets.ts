@@ -1,16 +1,16 @@
-// The directories into which one change puts new entries. A path leads to the directory that exists in another case or Unicode
-// form, so that no change makes two entries that one disk cannot hold.
+// Resolves the directories to which one change adds entries. A path also matches an existing directory that differs
+// only in case or Unicode form, so that a change never creates two entries that would collide on some file systems.
 import { FilesError } from '../../../content/files/errors.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import type { Listings } from './listings.ts'
+import type { ListingCache } from './listings.ts'
 import { Contents } from './naming.ts'
 
 export class Targets {
   readonly #folder: OpenFolder
-  readonly #listings: Listings
+  readonly #listings: ListingCache
   readonly #known = new Map<string, Contents>()
 
-  constructor(folder: OpenFolder, listings: Listings) {
+  constructor(folder: OpenFolder, listings: ListingCache) {
     this.#folder = folder
     this.#listings = listings
   }

@@ -1,15 +1,15 @@
-// Receives the content of a resumable upload. It is stored like the parts of an S3 upload, outside the folder. An upload is
-// identified by its folder, directory, CID and size, so a client finds it again without remembering anything.
+// Receives the content of a resumable upload, and stores it outside the folder like the parts of an S3 upload. An
+// upload is identified by its folder, directory, CID and size, so a client can resume without having saved an ID.
 import { abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
-import { CoreError } from '../../../core/block.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
+import { CoreError } from '../../../core/block.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { NodeError } from '../../home/errors.ts'
 import type { Ingested, ServedFolders } from '../../buckets/folders.ts'
 import type { Upload, UploadPart, Uploads } from '../../buckets/uploads.ts'
 import { joinParts } from '../../buckets/uploads-join.ts'
+import { NodeError } from '../../home/errors.ts'
 import { fileLimits } from './limits.ts'
 
 export interface UploadPartsDeps {
@@ -41,7 +41,7 @@ export class UploadParts {
     return bytesIn(this.#parts(folder, claim))
   }
 
-  /** Throws UPLOADS_FULL unless the home's disk can take the rest of the file, and what a directory on that disk will still get. */
+  /** Throws UPLOADS_FULL unless the rest of the file fits, plus pending writes to a directory on the store's disk. */
   async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
     const { path } = folder.options
     const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
@@ -60,10 +60,10 @@ export class UploadParts {
     await this.requireRoom(folder, claim, start)
     await using reader = new ChunkReader(clock, content, claim.size - start, signal)
     for (let offset = start; await reader.hasMore(); ) {
-      // Without the signal: what has arrived is stored even if the client has gone.
+      // No signal is passed, so that the received data is stored even if the client has disconnected.
       await using part = await served.ingest(folder, reader.take(fileLimits.partBytes), {})
       const isStored = await this.#turns.run(identityOf(claim), async () => {
-        // The request of a broken connection can still be running beside its successor.
+        // A request from a broken connection may still be running concurrently with the client's retry.
         if (offset !== this.offset(folder, claim)) return false
         const upload = await uploads.resumable(folder, identityOf(claim))
         const { cid, sizeBytes } = part
@@ -89,7 +89,7 @@ export class UploadParts {
     throw new CoreError('MISMATCH', 'the content does not match its CID; the file may have changed during the upload')
   }
 
-  /** `isUsed`: the folder keeps the content now, so there is no garbage to collect. */
+  /** Deletes an upload. `isUsed` means that the folder now keeps its content, so there is no garbage to collect. */
   discard(folder: OpenFolder, claim: Claim, { isUsed = false } = {}): Promise<void> {
     const { uploads } = this.#deps
     return this.#turns.run(identityOf(claim), async () => {
@@ -108,7 +108,10 @@ export class UploadParts {
   }
 }
 
-/** Cuts content into the file's chunks. An incomplete chunk is dropped, and an error ends the content and is kept in `failure`. */
+/**
+ * Cuts content into the file's chunks. An incomplete chunk is dropped, and an error ends the content and is kept in
+ * `failure`.
+ */
 class ChunkReader implements AsyncDisposable {
   failure: unknown
   readonly #chunks: AsyncGenerator<Uint8Array>
@@ -174,7 +177,7 @@ async function* withoutSilence(
       yield next.value
     }
   } finally {
-    // Not awaited: it does not return while a read is pending.
+    // Not awaited, because `return` does not settle while a read is pending.
     pieces.return?.().catch(() => {})
   }
 }

@@ -1,5 +1,5 @@
-// The operations of resumable uploads. A claimed CID is only compared with the files of the target directory and with the bytes
-// that were sent. The store is never searched for it, so a claim reveals nothing about other content.
+// The operations of resumable uploads. The CID that a client declares is compared only with the files of the target
+// directory and with the bytes sent. The store is never searched for it, so a client cannot probe for other content.
 
 import type { CID } from 'multiformats/cid'
 import type { PlacedFile, UploadedFile } from '../../../api/folder-uploads.ts'
@@ -12,14 +12,14 @@ import { modeAfter } from '../../../folders/map/attributes.ts'
 import { fileTimeOf } from '../../../folders/map/dates.ts'
 import type { Put } from '../../../folders/map/put.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { NodeError } from '../../home/errors.ts'
 import type { Ingested } from '../../buckets/folders.ts'
+import { NodeError } from '../../home/errors.ts'
 import { requireCount, requireTime } from './arguments.ts'
 import { Availability } from './availability.ts'
 import { failureOf, requireBatch } from './batches.ts'
 import { type FolderFilesDeps, newPath } from './files.ts'
 import { fileLimits } from './limits.ts'
-import type { Listings } from './listings.ts'
+import type { ListingCache } from './listings.ts'
 import { namesWith, placeArrival } from './naming.ts'
 import { Targets } from './targets.ts'
 import { type Claim, UploadParts, type UploadPartsDeps } from './upload-parts.ts'
@@ -29,11 +29,11 @@ type Results = Awaited<ReturnType<Methods['uploadFinish']>>['results']
 type Content = Pick<Ingested, 'cid' | 'sizeBytes' | 'dagBytes'>
 
 export interface FolderUploadsDeps extends FolderFilesDeps {
-  /** They are created after the folders. */
+  /** A function, because these dependencies are created after the folder operations. */
   uploading: () => Omit<UploadPartsDeps, 'clock'>
 }
 
-export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Methods {
+export function folderUploads(deps: FolderUploadsDeps, listings: ListingCache): Methods {
   const { operations, needFolders, clock } = deps
   const availability = new Availability(clock)
   let created: UploadParts | undefined
@@ -101,19 +101,19 @@ export function folderUploads(deps: FolderUploadsDeps, listings: Listings): Meth
 
 interface BatchDeps extends ChangeOptions {
   parts: UploadParts
-  listings: Listings
+  listings: ListingCache
   availability: Availability
   signal: AbortSignal
 }
 
-/** The files of one `uploadFinish`. Each is placed among those before it. */
+/** The files of one `uploadFinish`. Each file's name is chosen with the earlier files of the batch in place. */
 class UploadBatch implements AsyncDisposable {
   readonly #folder: OpenFolder
   readonly #deps: BatchDeps
   readonly #scope = new Scope()
   readonly #targets: Targets
   readonly #puts: Put[] = []
-  /** Of files that the folder lists already. */
+  /** Uploaded content of files that the folder already lists. */
   readonly #sentAgain: CID[] = []
   readonly #placed: Claim[] = []
 
@@ -136,7 +136,7 @@ class UploadBatch implements AsyncDisposable {
       const mtimeMs = fileTimeOf(file.modifiedMs)
       const { nodes, state } = this.#folder.state
       const mode = modeAfter(outcome === 'replaced' ? (await nodes.shownAt(state.top, names))?.item : undefined)
-      // Of two files that replace the same one, the second becomes a conflict copy.
+      // If two files of this batch replace the same file, the second becomes a conflict copy.
       const before = outcome === 'replaced' ? undefined : null
       this.#puts.push({ names, before, item: { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs } })
       contents.add(name, { type: 'file', cid: claim.cid })
@@ -145,7 +145,7 @@ class UploadBatch implements AsyncDisposable {
     return { file: claim.names.join('/'), storedAs: names.join('/'), outcome }
   }
 
-  /** The uploads are discarded last, so a failure loses nothing that was sent. */
+  /** Adds the files to the folder. The stored uploads are discarded last, so a failure loses nothing that was sent. */
   async commit(): Promise<void> {
     const { parts, signal } = this.#deps
     if (this.#sentAgain.length > 0) await this.#folder.state.keepContent(this.#sentAgain, { signal })
@@ -157,7 +157,7 @@ class UploadBatch implements AsyncDisposable {
     await this.#scope.close()
   }
 
-  /** What was sent, or else a file of the same directory. Throws UPLOAD_UNKNOWN and MISMATCH. */
+  /** The uploaded content, or else an identical file in the same directory. Throws UPLOAD_UNKNOWN and MISMATCH. */
   async #content(claim: Claim, above: readonly string[]): Promise<Content> {
     const { parts, listings, signal } = this.#deps
     const joined = await parts.join(this.#folder, claim, signal)
@@ -170,7 +170,10 @@ class UploadBatch implements AsyncDisposable {
     return item
   }
 
-  /** The bytes were sent if the existing file could not be read, and may be its only copy. Throws UPLOAD_UNKNOWN and MISMATCH. */
+  /**
+   * Handles a file that the folder already lists. If it was uploaded anyway, the existing file was unreadable, so the
+   * upload may be its only copy and is kept. Throws UPLOAD_UNKNOWN and MISMATCH.
+   */
   async #skip(claim: Claim): Promise<void> {
     const joined = await this.#deps.parts.join(this.#folder, claim, this.#deps.signal)
     if (joined) this.#sentAgain.push(this.#scope.use(joined).cid)
@@ -186,7 +189,7 @@ function notSent(): NodeError {
   return new NodeError('UPLOAD_UNKNOWN', 'the file has not been sent completely, or its upload has expired')
 }
 
-/** Throws ROLE_REFUSED, which tells a client that no other file will succeed either. */
+/** Throws ROLE_REFUSED if the folder is send-only or receive-only. That code tells a client to stop all uploads. */
 function accepting(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder

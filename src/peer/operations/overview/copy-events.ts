@@ -1,8 +1,9 @@
-// The log of copies as sentences. Names are added here, from what this machine may read now. Pure.
+// Turns the log of added and released copies into sentences for the activity list. The log has only IDs; the names come
+// from the folders and pins that this machine can currently read.
 import type { Happening } from '../../../api/overview.ts'
 import type { AdditionReason, CopyKind, CopyLogEntry, ReleaseReason, RemovalReason } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
+import { operationTimes } from '../limits.ts'
 
 export type Subject = Pick<Happening, 'about' | 'folder' | 'cid'> & { title: string }
 
@@ -48,16 +49,19 @@ const changes: Record<AdditionReason | RemovalReason, string> = {
   grouped: 'that is stored as groups now',
 }
 
-/** `entries` are newest first. A folder has many groups, so equal entries that follow each other closely become one event. */
+/**
+ * `entries` are newest first. A folder has many groups, so equal entries that follow each other closely become one
+ * event.
+ */
 export function copyHappenings(entries: readonly CopyLogEntry[], names: Names): Happening[] {
   const runs: CopyLogEntry[][] = []
   const open = new Map<string, CopyLogEntry[]>()
-  // The author of new content keeps it if it is one of the holders.
+  // Hide the release of a temporary copy if this machine is one of the holders, since it still has the content.
   const isKept = ({ event, provers }: CopyLogEntry): boolean => event === 'written' && provers.includes(names.self!)
   for (const entry of entries.filter((one) => !isKept(one))) {
     const key = [entry.event, entry.subject, entry.holder, entry.reason, entry.provers.toSorted()].join()
     const run = open.get(key)
-    if (run && run.at(-1)!.atMs - entry.atMs <= times.activityPauseMs) run.push(entry)
+    if (run && run.at(-1)!.atMs - entry.atMs <= operationTimes.activityPauseMs) run.push(entry)
     else {
       runs.push([entry])
       open.set(key, runs.at(-1)!)

@@ -2,12 +2,12 @@
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { pinSetPrefix } from '../../../content/pins/group-keys.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Subject } from './copy-events.ts'
 
-/** Both versions of a CID name the same pin. Undefined for any other ID. */
+/** Converts a CID to version 1, since both versions name the same pin. Undefined if `id` is not a CID. */
 function versionOneOf(id: string): string | undefined {
   try {
     return CID.parse(id).toV1().toString()
@@ -16,7 +16,7 @@ function versionOneOf(id: string): string | undefined {
   }
 }
 
-/** A storage machine may have been a member once, and shows no CID of that time. */
+/** Describes an ID without a name or CID. A storage machine must not show CIDs from when it was a member. */
 export function unnamedSubject(id: string): Subject {
   if (versionOneOf(id) || id.startsWith(pinSetPrefix)) return { about: 'content', title: 'a pin' }
   return { about: 'folder', title: `the ${isPrivateId(id) ? 'private ' : ''}folder with the ID ${id}` }
@@ -27,7 +27,7 @@ export async function namedSubjects(
   pins: readonly Pick<PinInfo, 'cid' | 'label'>[],
   { signal }: Abortable,
 ): Promise<(id: string) => Subject> {
-  // The log must be readable while other machines are away.
+  // Ignore listings that fail, so that the log can be shown while other machines are offline.
   const lists = folders ? [folders.ended.list({ signal }), Array.fromAsync(folders.known({ signal }))] : []
   const listed = (await Promise.allSettled(lists)).flatMap((one) => (one.status === 'fulfilled' ? [...one.value] : []))
   const open = folders?.all().map(({ ids, options }) => ({ ids, name: options.name })) ?? []

@@ -1,5 +1,5 @@
-// How far the page's first-run guide has come. The step is stored in the home, so that every browser continues there. A home that
-// is in use before the guide was begun never shows it.
+// The current step of the web page's first-run guide. It is stored in the home directory, so that any browser can
+// continue from it. A peer that is already in use before the guide begins never shows it.
 import { type SetupStep, setupSteps } from '../../../api/overview.ts'
 import type { Table } from '../../../core/ports.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -27,7 +27,7 @@ export class FirstRun {
     await this.#table.write([{ put: row, value: Buffer.from(step) }])
   }
 
-  /** Keeps the guide away from a home that was used once, even if it is emptied later. */
+  /** Marks the guide as done once the peer is in use, so that it does not appear if the peer is emptied later. */
   async noteUse(): Promise<void> {
     if (!this.#table.get(row) && this.#isInUse()) await this.set('done')
   }

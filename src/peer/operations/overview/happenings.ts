@@ -1,33 +1,34 @@
-// What has happened, in sentences for people. Pure: changes of folders, pins and what machines did become one list, in which a hundred
-// files that a machine changed in a row are one entry.
+// Builds the entries of the activity list from folder changes, pins and machine events. Consecutive changes by one
+// machine, such as a hundred added files, become a single entry. These are pure functions.
 import type { Happening } from '../../../api/overview.ts'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import { timeOf } from '../../../core/units.ts'
 import type { Change } from '../../../folders/map/changes.ts'
+import { operationTimes } from '../limits.ts'
 import type { MachineEvent } from './machine-log.ts'
 
-/** Changes that one machine made one after the other, without a long pause, as one entry each. They come newest first. */
+/** Makes one entry for each run of changes by one machine without a long pause. `changes` must be newest first. */
 export function inFolder(folder: string, changes: readonly Change[], { isAll = true } = {}): Happening[] {
-  const rows: Change[][] = []
+  const runs: Change[][] = []
   for (const change of changes) {
-    const row = rows.at(-1)
-    const last = row?.at(-1)
-    const isNext = last?.machine === change.machine && last.atMs - change.atMs <= times.activityPauseMs
-    if (row && isNext) row.push(change)
-    else rows.push([change])
+    const run = runs.at(-1)
+    const last = run?.at(-1)
+    const isNext = last?.machine === change.machine && last.atMs - change.atMs <= operationTimes.activityPauseMs
+    if (run && isNext) run.push(change)
+    else runs.push([change])
   }
-  return rows.map((row, index) => {
-    const [{ machine, atMs, path }] = row as [Change]
-    const paths = new Set(row.map(({ path }) => path))
-    // Of the oldest row there may be more than was read.
-    const least = isAll || index < rows.length - 1 ? '' : 'at least '
+  return runs.map((run, index) => {
+    const [{ machine, atMs, path }] = run as [Change]
+    const paths = new Set(run.map(({ path }) => path))
+    // The oldest run may have more changes than were read.
+    const least = isAll || index < runs.length - 1 ? '' : 'at least '
     const what = paths.size === 1 ? `'${path}'` : `${least}${paths.size} files`
     return {
       at: dateOf(atMs),
       about: 'folder',
-      text: `${machine} ${doneTo(row)} ${what} in ${folder}`,
+      text: `${machine} ${verbFor(run)} ${what} in ${folder}`,
       machine,
       folder,
       ...(paths.size === 1 && { path }),
@@ -35,51 +36,51 @@ export function inFolder(folder: string, changes: readonly Change[], { isAll = t
   })
 }
 
-/** One word if all was done alike; who adds a file and goes on writing it has added it. */
-function doneTo(row: readonly Change[]): string {
-  const kinds = new Set(row.map(({ what }) => what))
-  if (kinds.size === 1) return row[0]!.what
-  return kinds.has('deleted') ? 'changed' : new Set(row.map(({ path }) => path)).size === 1 ? 'added' : 'changed'
+/** The verb for a run of changes. A single file that was added and then edited counts as added. */
+function verbFor(run: readonly Change[]): string {
+  const kinds = new Set(run.map(({ what }) => what))
+  if (kinds.size === 1) return run[0]!.what
+  return kinds.has('deleted') ? 'changed' : new Set(run.map(({ path }) => path)).size === 1 ? 'added' : 'changed'
 }
 
 type NameOf = (peer: PeerId) => string
 
-/** What is remembered of content that somebody asked to keep: there may be very many. */
+/** Only the fields of a pin that the activity list needs, since there may be very many pins. */
 export type Kept = Pick<PinInfo, 'cid' | 'label' | 'held'> & { by: PeerId; atMs: number }
 
-/** Undefined for what nobody knows the origin of. */
+/** Undefined if it is not known which machine requested the pin, or when. */
 export function keptOf({ cid, label, by, since, held }: PinInfo): Kept | undefined {
   if (since === undefined || by === undefined) return undefined
   return { cid, label, held, by, atMs: Date.parse(since) }
 }
 
-/** What one machine added one after the other, without a long pause, is one entry. */
-export function whenKept(all: readonly Kept[], nameOf: NameOf): Happening[] {
-  const rows: Kept[][] = []
+/** Makes one entry for each run of pins that one machine added without a long pause. */
+export function pinAddedEntries(all: readonly Kept[], nameOf: NameOf): Happening[] {
+  const runs: Kept[][] = []
   for (const kept of all.toSorted((a, b) => b.atMs - a.atMs)) {
-    const last = rows.at(-1)?.at(-1)
-    if (last?.by === kept.by && last.atMs - kept.atMs <= times.activityPauseMs) rows.at(-1)!.push(kept)
-    else rows.push([kept])
+    const last = runs.at(-1)?.at(-1)
+    if (last?.by === kept.by && last.atMs - kept.atMs <= operationTimes.activityPauseMs) runs.at(-1)!.push(kept)
+    else runs.push([kept])
   }
-  return rows.map((row) => {
-    const [{ cid, label, held, by, atMs }] = row as [Kept]
+  return runs.map((run) => {
+    const [{ cid, label, held, by, atMs }] = run as [Kept]
     const machine = nameOf(by)
     const what = label === undefined ? 'content without a name' : `'${label}'`
-    const more = row.length > 1 ? ` and ${row.length - 1} more` : ''
-    const kept = row.length > 1 ? '' : `, kept on ${held === 1 ? '1 machine' : `${held} machines`}`
+    const more = run.length > 1 ? ` and ${run.length - 1} more` : ''
+    const kept = run.length > 1 ? '' : `, kept on ${held === 1 ? '1 machine' : `${held} machines`}`
     const text = `${machine} added ${what}${more}${kept}`
-    return { at: dateOf(atMs), about: 'content', text, machine, peerId: by, ...(row.length === 1 && { cid }) }
+    return { at: dateOf(atMs), about: 'content', text, machine, peerId: by, ...(run.length === 1 && { cid }) }
   })
 }
 
-export function whenRemoved({ cid, label, expires }: PinInfo): Happening | undefined {
+export function pinRemovedEntry({ cid, label, expires }: PinInfo): Happening | undefined {
   if (expires === undefined) return undefined
   const removedMs = new Date(expires).getTime() - times.trashMs
   const what = label === undefined ? 'content without a name' : `'${label}'`
   return { at: dateOf(removedMs), about: 'content', text: `${what} was removed, and can be restored`, cid }
 }
 
-const said: Record<MachineEvent['what'], string> = {
+const eventTexts: Record<MachineEvent['what'], string> = {
   joined: 'joined the cluster',
   left: 'has left the cluster',
   away: 'is away',
@@ -88,10 +89,10 @@ const said: Record<MachineEvent['what'], string> = {
 
 export function ofMachine({ peer, atMs, what }: MachineEvent, nameOf: NameOf): Happening {
   const machine = nameOf(peer)
-  return { at: dateOf(atMs), about: 'machine', text: `${machine} ${said[what]}`, machine, peerId: peer }
+  return { at: dateOf(atMs), about: 'machine', text: `${machine} ${eventTexts[what]}`, machine, peerId: peer }
 }
 
-/** Clocks of other machines may say anything. */
+/** Clamps the time, because it may come from another machine's wrong clock. */
 function dateOf(atMs: number): string {
   return timeOf(Math.max(atMs, 0))
 }

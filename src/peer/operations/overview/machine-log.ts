@@ -1,5 +1,5 @@
-// When machines joined, went away, came back and left, as this one saw it. Nobody else keeps that: membership knows only how things are
-// now. Written down, so that a restart forgets nothing; the oldest entries go.
+// A log of when machines joined, went offline, returned and left, as seen from this one. The member list has only the
+// current state. The log is stored, so it survives a restart; the oldest entries are dropped.
 import type { Clock } from '../../../base/clock.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Member } from '../../../core/member.ts'
@@ -7,6 +7,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
 import { count, list, message, peerId, row, type TypeOf, word } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
+import { operationLimits } from '../limits.ts'
 
 const event = row('machine event', {
   peer: peerId,
@@ -20,23 +21,24 @@ type Seen = TypeOf<typeof seen>
 
 const kept = message(
   row('machine log', {
-    events: list('machine events', event, limits.machineEventsMax),
+    events: list('machine events', event, operationLimits.machineEventsMax),
     seen: list('seen machines', seen, limits.membersMax + limits.forgottenMax),
   }),
   { refuse: (what) => new NodeError('HOME_INVALID', `the home has ${what} in its machine log`) },
 )
 export type MachineLogState = ReturnType<typeof kept.decode>
 
-type Looked = Pick<Member, 'peer' | 'state' | 'liveness'>
+type ObservedMember = Pick<Member, 'peer' | 'state' | 'liveness'>
 
 /**
- * What a look at the members tells. A machine is away, or back, once two looks in a row say so: one that missed a few answers, or
- * this one just after it slept, is no news. `doubted` is what the last look would have said. Pure.
+ * Compares the members with their last known states. A machine counts as away, or back, only once two checks in a row
+ * agree, so a few missed probes, or this machine waking from sleep, cause no event. `doubted` holds the unconfirmed
+ * states from the previous check.
  */
 export function noticed(
   before: readonly Seen[],
   doubted: ReadonlyMap<PeerId, Seen['is']>,
-  members: readonly Looked[],
+  members: readonly ObservedMember[],
 ): { news: Pick<MachineEvent, 'peer' | 'what'>[]; seen: Seen[]; doubted: Map<PeerId, Seen['is']> } {
   const known = new Map(before.map(({ peer, is }) => [peer, is]))
   const result = { news: [] as Pick<MachineEvent, 'peer' | 'what'>[], seen: [] as Seen[], doubted: new Map() }
@@ -46,7 +48,7 @@ export function noticed(
     const isSure = is === 'left' || was === undefined || doubted.get(peer) === is
     if (is !== was && !isSure) result.doubted.set(peer, is)
     result.seen.push({ peer, is: isSure ? is : was! })
-    // Whoever looks for the first time finds machines that have been there for long.
+    // The very first check logs no events, because the machines that it finds may have joined long ago.
     if (is === was || !isSure || before.length === 0) continue
     const came = was === undefined || was === 'left' ? 'joined' : 'back'
     if (was !== undefined || is !== 'left') result.news.push({ peer, what: is === 'here' ? came : is })
@@ -74,13 +76,15 @@ export class MachineLog {
     return this.#state.events
   }
 
-  /** Looks at the members; writes only when something is new. */
-  async look(members: readonly Looked[]): Promise<void> {
+  /** Checks the members, and writes to disk only if something has changed. */
+  async observe(members: readonly ObservedMember[]): Promise<void> {
     const { news, seen, doubted } = noticed(this.#state.seen, this.#doubted, members)
     this.#doubted = doubted
     if (news.length === 0 && seen.length === this.#state.seen.length) return
     const atMs = Math.max(0, Math.round(this.#clock.nowMs()))
-    const events = [...this.#state.events, ...news.map((one) => ({ ...one, atMs }))].slice(-limits.machineEventsMax)
+    const events = [...this.#state.events, ...news.map((one) => ({ ...one, atMs }))].slice(
+      -operationLimits.machineEventsMax,
+    )
     this.#state = { events, seen }
     await this.#table.write([{ put: key, value: kept.encode(this.#state) }])
   }

@@ -1,5 +1,5 @@
-// For people who look around: what has happened, how space was used, and where something is. Most of it is read from what is
-// kept anyway; a worker notes what nobody else remembers.
+// The overview operations: activity, space usage, search, settings and risk. Most results are derived from existing
+// data; a worker records the rest, which is machine events and samples of disk usage.
 
 import type { PeerOverview } from '../../../api/operations.ts'
 import type { Happening, Match, SpaceSample } from '../../../api/overview.ts'
@@ -9,26 +9,25 @@ import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
-import { limits } from '../../../core/limits.ts'
+import { blockSpace } from '../../../content/store/disk-space.ts'
+import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { times } from '../../../core/times.ts'
 import { changesIn } from '../../../folders/map/history.ts'
+import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
+import { zoneNamed } from '../../health/risk/subject.ts'
 import { type Config, readSettings } from '../../home/config.ts'
 import { withDiskDefaults } from '../../home/config-disks.ts'
 import type { Home } from '../../home/home.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
 import { learnMachines } from '../../node/catch-up.ts'
 import type { Online } from '../../node/online.ts'
-import { blockSpace } from '../../../content/store/disk-space.ts'
-import type { Store } from '../../../content/store/open.ts'
-import type { Mounts } from '../../mounts/mounts.ts'
 import type { Operations } from '../in-flight.ts'
-import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
-import { zoneNamed } from '../../health/risk/subject.ts'
+import { operationLimits, operationTimes } from '../limits.ts'
 import { isStorageHome } from '../role-guard.ts'
 import { copyHappenings, type Subject } from './copy-events.ts'
 import { namedSubjects, unnamedSubject } from './copy-subjects.ts'
 import { FirstRun } from './first-run.ts'
-import { inFolder, type Kept, keptOf, ofMachine, whenKept, whenRemoved } from './happenings.ts'
+import { inFolder, type Kept, keptOf, ofMachine, pinAddedEntries, pinRemovedEntry } from './happenings.ts'
 import { MachineLog } from './machine-log.ts'
 import { finder, matchesInFolder } from './search.ts'
 import { describeSettings } from './settings.ts'
@@ -73,11 +72,12 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
-  /** For another machine that checks a zone. */
+  /** Answers another machine that asks whether the loss of a zone would lose data. */
   isExposed(zone: string, options: Abortable): Promise<boolean> {
     return this.#deps.operations.run(options, async (signal) => {
       const { findings, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
-      // If it takes itself to be elsewhere, it has not looked at its disks. The machine that asks knows the readers itself.
+      // If this machine does not consider itself in the zone, it has not scanned its disks, and cannot rule out a loss.
+      // Findings about readers are ignored, because the asking machine knows the readers itself.
       return !self || findings.some(({ kind, severity }) => severity !== 'access' && kind !== 'soleReader')
     })
   }
@@ -126,7 +126,7 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
-  /** Of the disk of the home, oldest first. */
+  /** Samples of the store's disk usage, oldest first. */
   get spaceSamples(): readonly Sample[] {
     return this.#space.samples
   }
@@ -137,13 +137,13 @@ export class Overview implements PeerOverview, Worker {
 
   async step(): Promise<StepResult> {
     const members = this.#deps.online()?.components.members
-    if (members?.standing === 'member') await this.#machines.look(members.members())
+    if (members?.standing === 'member') await this.#machines.observe(members.members())
     if (this.#space.isDue(this.#deps.clock.nowMs())) await this.#space.note(await this.#sample())
     await this.#firstRun.noteUse()
-    return whileActive(times.overviewLookMs)
+    return whileActive(operationTimes.overviewPollMs)
   }
 
-  /** True if the home has content or other members, or is set up for something that the guide does not cover. */
+  /** True if the home has content or other members, or has a setup that the first-run guide does not cover. */
   #isInUse(): boolean {
     const { config, store, online } = this.#deps
     const { components, folders } = online() ?? {}
@@ -167,11 +167,11 @@ export class Overview implements PeerOverview, Worker {
     if (await isStorageHome(this.#deps)) return yield* isVerbose ? ofCopies(unnamedSubject).slice(0, most) : []
     const all = this.#machines.events.map((event) => ofMachine(event, nameOf))
     for (const { options, state } of online?.folders?.all() ?? []) {
-      const changes = await changesIn(state.nodes, state.state.top, { most: limits.activityChangesRead })
-      all.push(...inFolder(options.name, changes, { isAll: changes.length < limits.activityChangesRead }))
+      const changes = await changesIn(state.nodes, state.state.top, { most: operationLimits.activityChangesRead })
+      all.push(...inFolder(options.name, changes, { isAll: changes.length < operationLimits.activityChangesRead }))
     }
     const folders = new Set(online?.folders?.all().map(({ options }) => options.name))
-    // A folder says itself what happened in it.
+    // Skip the pins of open folders, whose changes are already listed above.
     const isOther = ({ label }: PinInfo) => !folders.has(label ?? '')
     const kept: Kept[] = []
     const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
@@ -180,9 +180,9 @@ export class Overview implements PeerOverview, Worker {
       if (one) kept.push(one)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
-    all.push(...whenKept(kept, nameOf))
+    all.push(...pinAddedEntries(kept, nameOf))
     for await (const pin of this.#pins({ signal, removed: true })) {
-      const one = isOther(pin) && whenRemoved(pin)
+      const one = isOther(pin) && pinRemovedEntry(pin)
       if (one) all.push(one)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
@@ -206,7 +206,7 @@ export class Overview implements PeerOverview, Worker {
       if (label !== undefined && matches(label)) yield { kind: 'content', name: label, ref: cid, size }
   }
 
-  /** Those that are known: who looks around need not hear which machine did not answer. */
+  /** Lists the pins that can be found. For an overview, it is not an error if some machines do not answer. */
   async *#pins(options: Abortable & { removed?: boolean }): AsyncGenerator<PinInfo> {
     try {
       yield* this.#deps.pins(options)

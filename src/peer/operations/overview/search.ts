@@ -1,11 +1,11 @@
-// Finding things by their names: in the folders that are open here, among the cluster's names, and in what is kept.
+// Matches search words against names and paths. The overview uses it for open folders, cluster names and pin labels.
 import type { CID } from 'multiformats/cid'
 import type { Match } from '../../../api/overview.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import type { BlockReader } from '../../../core/ports.ts'
 import { listDirectory } from '../../../content/files/read/list.ts'
+import type { BlockReader } from '../../../core/ports.ts'
 
-/** Whether a text has all the words. People type neither capitals nor accents as they are written: `cafe` finds `Café`. */
+/** Returns a test for whether a text has all the words, ignoring case and accents: `cafe` finds `Café`. */
 export function finder(words: string): (text: string) => boolean {
   const wanted = plain(words).split(/\s+/).filter(Boolean)
   return (text) => {
@@ -21,7 +21,7 @@ function plain(text: string): string {
     .toLowerCase()
 }
 
-/** What matches in a shared folder: by its path, but not everything below a folder that matches. */
+/** The entries of a folder whose paths match. The contents of a matching directory are left out. */
 export async function* matchesInFolder(
   reader: BlockReader,
   { name: folder, root }: { name: string; root: CID },

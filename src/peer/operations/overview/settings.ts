@@ -1,4 +1,4 @@
-// The settings for a form: what each is now, what it may be, and when a change counts. Pure.
+// Describes each setting for a form: its current value, its allowed values, and whether a change needs a restart.
 import type { SettingInfo } from '../../../api/overview.ts'
 import { exactSize, exactTime } from '../../../core/units.ts'
 import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../../home/config.ts'
@@ -17,7 +17,7 @@ export function* describeSettings(inForce: Config, file: Partial<Config>): Gener
   }
 }
 
-/** As `config` takes it: an empty list is an empty text. */
+/** The value in the form that `config` accepts, in which an empty list is an empty string. */
 function plain(key: ConfigKey, value: Config[ConfigKey]): string {
   return Array.isArray(value) && value.length === 0 ? '' : showSetting(key, value)
 }

@@ -1,8 +1,9 @@
-// How full this peer was over time: a figure for each hour of the last week and each day of the last year.
-import { limits } from '../../../core/limits.ts'
+// The history of this peer's disk usage: one sample for each hour of the last week and each day of the last year.
+
 import type { Table } from '../../../core/ports.ts'
 import { count, list, message, row, type TypeOf } from '../../../core/shapes.ts'
 import { NodeError } from '../../home/errors.ts'
+import { operationLimits } from '../limits.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
@@ -10,7 +11,7 @@ const dayMs = 24 * hourMs
 const sample = row('space sample', { atMs: count('time'), usedBytes: count('size'), freeBytes: count('size') })
 export type Sample = TypeOf<typeof sample>
 
-const samples = message(list('space samples', sample, limits.spaceSamplesMax), {
+const samples = message(list('space samples', sample, operationLimits.spaceSamplesMax), {
   refuse: (what) => new NodeError('HOME_INVALID', `the home has ${what} in its space log`),
 })
 
@@ -20,9 +21,11 @@ export function withSample(all: readonly Sample[], now: Sample): Sample[] {
     const each = now.atMs - atMs < 7 * dayMs ? hourMs : dayMs
     return `${each} ${Math.floor(atMs / each)}`
   }
-  // A clock that was set back must not keep what is ahead of it for ever.
+  // Drop samples dated in the future, which would otherwise linger after the clock was set back.
   const past = all.filter(({ atMs }) => atMs <= now.atMs && now.atMs - atMs < 366 * dayMs)
-  return [...new Map([...past, now].map((one) => [periodOf(one), one])).values()].slice(-limits.spaceSamplesMax)
+  return [...new Map([...past, now].map((one) => [periodOf(one), one])).values()].slice(
+    -operationLimits.spaceSamplesMax,
+  )
 }
 
 const key = 'space'
@@ -47,7 +50,7 @@ export class SpaceLog {
     await this.#table.write([{ put: key, value: samples.encode(this.#samples) }])
   }
 
-  /** Whether this hour has no figure yet. */
+  /** Whether this hour has no sample yet. */
   isDue(nowMs: number): boolean {
     const last = this.#samples.at(-1)
     return last === undefined || Math.floor(last.atMs / hourMs) !== Math.floor(nowMs / hourMs)

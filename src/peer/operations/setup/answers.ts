@@ -1,4 +1,4 @@
-// Brings a peer into agreement with the answers of `potluck setup`. It uses only public operations, so the peer may be another
+// Applies the answers of `potluck setup` to a peer. It uses only public operations, so the peer may be in another
 // process. Each step first checks whether it is needed, so a setup that failed or was interrupted can be repeated.
 
 import { realpath } from 'node:fs/promises'
@@ -8,12 +8,12 @@ import type { Peer } from '../../../api/operations.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../../api/setup.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { times } from '../../../core/times.ts'
+import { decodeInvite } from '../../../network/p2p/secrets/invite.ts'
 import { parseSetting } from '../../home/config.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
-import { decodeInvite } from '../../../network/p2p/secrets/invite.ts'
 import { addFolder, type FolderQuestions, requireDirectory } from './folders.ts'
 
-/** Finds what is wrong without a peer. `mayReceive`: a missing directory may be meant for a folder of the cluster. */
+/** Validates the answers without a peer. `mayReceive` allows a missing directory, which may receive a folder. */
 export async function checkAnswers(
   { invite, name, presence, alerts, disk, share = [] }: SetupOptions,
   { mayReceive }: { mayReceive: boolean },
@@ -44,7 +44,7 @@ export function machinesIn(line: string): string[] {
 /** Whether the invite is from the cluster that the peer is in, or was forgotten by. */
 export async function isOwnCluster(peer: Peer, line: string): Promise<boolean> {
   const { origin } = await peer.joinPreview({ line })
-  // A running peer of an earlier release does not say.
+  // A running peer of an earlier release does not report `origin`.
   const members = origin ? [] : await Array.fromAsync(peer.members(), ({ peerId }) => peerId)
   const known = [...members, ...((await peer.config('bootstrap')).bootstrap as string[])]
   return (origin ?? 'other') !== 'other' || machinesIn(line).some((id) => known.some((one) => one.endsWith(id)))
@@ -64,7 +64,7 @@ export async function applyAnswers(
     return true
   }
   const joins = invite !== undefined && (await mustJoin(peer, invite, { clock, signal }))
-  // Before the join: the cluster then never counts on a sleeper's vote, and sends no copies to the wrong disk.
+  // Set these before joining, so that the cluster never relies on a sleeper's vote or sends copies to the wrong disk.
   if (await set('name', name)) changed.push({ what: 'name', value: name! })
   if (await set('presence', presence)) changed.push({ what: 'presence', value: presence! })
   if (disk !== undefined) changed.push(...(await addDisk(peer, await realpath(disk), signal)))
@@ -88,7 +88,10 @@ export async function applyAnswers(
   return { changed, ...(joined ? { joined } : joins && { unconfirmed: true }) }
 }
 
-/** A member joins again only for folders or if no member accepts it, and never with an old secret. `try`: they may merely be asleep. Throws IN_CLUSTER. */
+/**
+ * Whether to use the invite. A member joins again only if the invite grants more folders or the cluster does not accept
+ * this machine, and never with an outdated secret. `try`: no member answers, but they may be asleep. Throws IN_CLUSTER.
+ */
 async function mustJoin(
   peer: Peer,
   line: string,
@@ -96,7 +99,7 @@ async function mustJoin(
 ): Promise<boolean | 'try'> {
   if ((await peer.joinPreview({ line, signal })).origin === 'outdated') return false
   const isOwn = await isOwnCluster(peer, line)
-  // A peer that has just started may not have heard yet that it is shut out.
+  // Poll for a while: a peer that has just started may not have learned yet that it was excluded.
   for (const untilMs = clock.monotonicMs() + times.welcomeMs; ; await sleep(clock, times.welcomeMs / 20, signal)) {
     const { findings = [], members = 0, network } = await peer.status({ signal })
     const isOutside = findings.some(({ cause }) => cause === 'excluded' || cause === 'unmet')

@@ -1,5 +1,6 @@
-// What `setup` does with a directory: it receives the cluster's folder of its name, or becomes a new folder. A folder that this
-// machine cannot see does not count as absent.
+// Adds a directory during `setup`: opens the cluster's folder of the same name in it, or shares it as a new folder. It
+// takes care not to duplicate a folder that exists but that this machine cannot see.
+
 import { readdir, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
@@ -11,13 +12,16 @@ import { codeOf } from '../../../base/errors.ts'
 import { shellWord } from '../../../base/shell-word.ts'
 import { times } from '../../../core/times.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
+import { withDownloadConsent } from '../folders/downloads.ts'
 import { possibleNamesake } from '../folders/hidden-text.ts'
 
-/** Only a terminal has them. */
+/** Questions for the user. They are available only when `setup` runs in a terminal. */
 export interface FolderQuestions {
   /** Whether to share a new folder although a hidden one may have its name. */
   sharesAnyway(name: string, hidden: readonly HiddenFolder[]): Promise<boolean>
   wantsPrivate(name: string): Promise<boolean>
+  /** `sentence` says what would be downloaded from a cloud. */
+  downloads(sentence: string): Promise<boolean | undefined>
 }
 
 type Options = Abortable & { clock: Clock; questions?: FolderQuestions | undefined }
@@ -31,7 +35,7 @@ export async function requireDirectory(path: string, mayBeMissing: boolean): Pro
     throw new NodeError('REQUEST_INVALID', `'${path}' is not a directory; mount its disk, or create it first`)
 }
 
-/** A running peer of an earlier release reports none. */
+/** The private folders that this machine cannot read. Empty if the running peer is too old to list them. */
 export function listHidden(peer: Peer, options: Abortable & { name?: string }): Promise<HiddenFolder[]> {
   return Array.fromAsync(peer.folders.hidden(options)).catch((error: unknown) => {
     if (describeError(error).code === 'PEER_OUTDATED') return []
@@ -39,10 +43,10 @@ export function listHidden(peer: Peer, options: Abortable & { name?: string }): 
   })
 }
 
-/** Files of this machine are never merged into another folder that merely has the same name. */
+/** Opens or shares a directory. Its files are never merged into an existing folder that merely has the same name. */
 export async function addFolder(peer: Peer, path: string, options: Options): Promise<SetupChange[]> {
   const [{ clock, signal }, name] = [options, basename(path).normalize('NFC')]
-  // A peer that has just started or joined may be about to hear of a grant.
+  // Poll for a while: a peer that has just started or joined may be about to receive access to a private folder.
   for (const untilMs = clock.monotonicMs() + times.welcomeMs; ; await sleep(clock, times.welcomeMs / 10, signal)) {
     const hidden = await listHidden(peer, { name, signal })
     const folders = await Array.fromAsync(peer.folders.list({ signal }))
@@ -50,7 +54,7 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
     const own = folders.find((folder) => folder.path === path)
     if (own && (own.private || own.name !== name || namesakes.length === 1)) return []
     const { findings = [] } = await peer.status({ signal })
-    // Its disk is missing, and it opens by itself when that is back.
+    // The folder's disk is missing. It opens automatically when the disk is back.
     if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return []
     if (namesakes.length === 1) await requireReceivable(path, namesakes[0]!)
     if (namesakes.length > 0) {
@@ -74,14 +78,17 @@ async function shareNew(
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  // A script may share files whose name merely has the length of a hidden one.
+  // An encrypted folder name matches by length only. Such a weak match does not stop a script from sharing files.
   const mustAsk = questions !== undefined || hidden.some((one) => one.name) || (await isEmpty(path))
   const yes = (hidden.length > 0 && mustAsk) || undefined
   if (yes && !((await stat(path).catch(() => false)) && (await questions?.sharesAnyway(name, hidden))))
     throw notShared(path, possibleNamesake(name, hidden))
   await requireDirectory(path, false)
   const isPrivate = (await questions?.wantsPrivate(name)) || undefined
-  const { note } = await peer.folders.share(path, { signal, yes, private: isPrivate })
+  const { note } = await withDownloadConsent(
+    (download) => peer.folders.share(path, { signal, yes, download, private: isPrivate }),
+    async (sentence) => await questions?.downloads(sentence),
+  )
   return { what: 'share', value: path, ...(note && { why: note }) }
 }
 

@@ -1,5 +1,5 @@
-// Inviting a friend's machine: a ticket for a storage machine in a zone of its own, and, only if asked for, the two changes that
-// usually go with it. It composes `invite`, `folder/set` and `config`.
+// Invites a friend's machine, with a ticket for a storage machine in its own zone. On request it also makes folders
+// private and turns on the rendezvous. It composes `invite`, `folder/set` and `config`.
 
 import type { FriendPreview, Invited, InviteOptions } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
@@ -29,7 +29,7 @@ async function plainFolders(peer: Peer, options: Abortable): Promise<string[]> {
   return (await Array.fromAsync(peer.folders.list(options))).flatMap((one) => (one.private ? [] : (one.id ?? one.name)))
 }
 
-/** Returns the zone. Throws REQUEST_INVALID and CONFIG_INVALID. */
+/** Validates the options, and returns the friend's zone. Throws REQUEST_INVALID and CONFIG_INVALID. */
 export async function checkFriend(
   peer: Peer,
   { friend, rendezvous, hub, role = 'storage', zone, folders }: InviteOptions,
@@ -51,7 +51,7 @@ export async function checkFriend(
   return place
 }
 
-/** The ticket comes before the conversions, which cannot be undone. It is returned even if one of them fails. */
+/** Issues the ticket, and then makes folders private, which is irreversible. A failed conversion is only reported. */
 export async function inviteFriend(peer: Peer, options: InviteOptions): Promise<Invited> {
   const { convert = false, rendezvous, expiresMs, signal, onProgress } = options
   const zone = await checkFriend(peer, options)

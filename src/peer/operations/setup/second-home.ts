@@ -1,20 +1,21 @@
-// A home belongs to one cluster, so a friend who uses potluck keeps another household's copies in a second one.
+// A home directory belongs to one cluster, so a friend who already uses potluck needs a second one to store another
+// household's copies. This file finds or creates it.
 import { lstat, realpath } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupOptions } from '../../../api/setup.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { isInside } from '../../../content/store/disks/adding.ts'
 import { type Config, mergeConfig, readSettings, writeSettings } from '../../home/config.ts'
 import { NodeError } from '../../home/errors.ts'
 import { chooseFreePorts } from '../../home/free-ports.ts'
 import { Home } from '../../home/home.ts'
 import { secretsIn } from '../../node/join.ts'
-import { isInside } from '../../../content/store/disks/adding.ts'
 import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
 
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
-/** Finds or makes it, beside `first`, which is the home of `peer`. Undefined if the invite is for that one. */
+/** Finds or creates the second home next to `first`, the home of `peer`. Undefined if `first` should use the invite. */
 export async function secondHome(
   peer: Peer,
   first: Home,
@@ -29,7 +30,7 @@ export async function secondHome(
   for (let number = 1; ; number++) {
     const home = new Home(`${first.path}-friend${number > 1 ? number : ''}`)
     if (await home.isMissing()) {
-      // Off by default is not the same as switched off, which also refuses the rendezvous of an invite.
+      // Copy only an explicit 'off', which unlike the default also declines the rendezvous of an invite.
       const declined = (await readSettings(first)).rendezvous === 'off' && { rendezvous: 'off' }
       await writeSettings(home, { name, presence, mdns, upnp, ...declined })
       await chooseFreePorts(home, beside)
@@ -45,17 +46,20 @@ export async function secondHome(
 async function isFor(line: string, home: Home, { bootstrap }: Config, open: () => Promise<Peer>): Promise<boolean> {
   if (machinesIn(line).some((id) => bootstrap.some((address) => address.endsWith(id)))) return true
   try {
-    // One without a cluster is left from a failed attempt. The join refuses it if it has content.
+    // Reuse a home directory without a cluster, left from a failed attempt. The join refuses it if it has content.
     if (bootstrap.length === 0 && (await secretsIn(home))?.current.kind !== 'storage') return true
     await using peer = await open()
     return await isOwnCluster(peer, line)
   } catch {
-    // A damaged home must not keep another household out.
+    // Skip a damaged home directory, so that it does not block the setup for another household.
     return false
   }
 }
 
-/** In a shared folder its keys would be replicated, and beside a container's volume its copies would not last. */
+/**
+ * Refuses an unsafe place for the second home directory. In a shared folder its keys would be replicated. Next to a
+ * mount point, such as a container's volume, its data would not be persistent.
+ */
 async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefined): Promise<void> {
   const parent = await realpath(dirname(first.path))
   const refuse = (why: string): never => {

@@ -1,10 +1,11 @@
-// The operation `setup`, for the page, HTTP and the library. The command uses the same steps, and can also start the first peer.
+// The `setup` operation, for the web page, the HTTP API and the library. The `potluck setup` command uses the same
+// steps, but can also start a peer if none is running.
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupOptions, SetupResult } from '../../../api/setup.ts'
 import { Turns } from '../../../base/turns.ts'
+import { Autostart } from '../../autostart/autostart.ts'
 import { isTaken } from '../../home/lock.ts'
 import type { OnlineDeps } from '../../node/online.ts'
-import { Autostart } from '../../autostart/autostart.ts'
 import { requireFlag } from '../folders/arguments.ts'
 import type { Operations } from '../in-flight.ts'
 import { applyAnswers, checkAnswers } from './answers.ts'
@@ -12,7 +13,7 @@ import { type OpenHome, secondHome } from './second-home.ts'
 
 export interface SetupDeps extends Pick<OnlineDeps, 'home' | 'clock' | 'random'> {
   operations: Operations
-  /** A simulated machine has no other home. */
+  /** Opens a second home directory; see second-home.ts. Omitted in simulations. */
   openOther?: OpenHome
 }
 

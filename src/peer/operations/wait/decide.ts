@@ -1,10 +1,10 @@
-// Decides from a series of observations whether work is done, goes on, or is blocked. Pure.
-// Only an observation without reasons means done; time never does. Time only turns a lasting obstacle into a failure.
+// Decides from a series of observations whether work is done, in progress, or blocked. Work is done only when an
+// observation has no reason to wait. Elapsed time can only turn a lasting obstacle into a failure.
 import type { PinInfo, Replication } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import type { Membership } from '../../../core/ports.ts'
 import { hasPossibleCopies } from '../../../content/pins/safety/verdict.ts'
+import type { Membership } from '../../../core/ports.ts'
 import { patienceMs, waitLimits } from './limits.ts'
 
 /** When each of the current reasons was first observed, by its JSON. A reason whose figures change is a new one. */
@@ -29,11 +29,12 @@ export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs:
 }
 
 function patienceOf({ kind, copies, pin }: WaitReason): number {
-  // A new change of a folder shows the obstacle of the previous one until it is grouped, and can still get its first copies.
+  // Be more patient with a folder that has no copies: until a new change is grouped, it reports the obstacle of the
+  // previous change, although it may still get its first copies.
   return copies === 0 && pin === undefined ? Math.max(patienceMs[kind], waitLimits.firstCopyMs) : patienceMs[kind]
 }
 
-/** `hasHolder`: some member is able to keep a copy that counts. */
+/** The reasons to wait for a folder's copies. `hasHolder` is true if some member can hold a complete copy. */
 export function replicationReasons(
   { state, cause, copies, wanted, why, lost }: Replication,
   { hasHolder }: { hasHolder: boolean },
@@ -49,16 +50,16 @@ export function replicationReasons(
 export function pinReasons(info: PinInfo): WaitReason[] {
   const { cid: pin, state, cause, held, open = 0, copies: wanted, size, places, why } = info
   if (state === 'incomplete') return [{ kind: 'lost', pin }]
-  // A local pin has no size until it has a record.
+  // A null size marks a local pin, of which the cluster has no record yet.
   if (size === null) return [{ kind: 'untracked', pin, why }]
   if (state === 'held' || (state === 'waiting' && cause === 'members' && held + open > 0)) return []
-  // A member that was only asked may never begin, as in a minority.
+  // A member that was only asked for a copy may never start, for example if it is cut off from the majority.
   const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
   const isCopying = isUnhindered || places.some((place) => place.state === 'fetching')
   return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
 }
 
-/** True if only sleepers are away, and with the copies that they had proven there are as many as are wanted and possible. */
+/** True if only sleepers are offline, and counting their proven copies gives as many as are wanted and possible. */
 export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
   const givers = membership.view().members.filter(({ capacity }) => capacity > 0)
   const away = givers.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')

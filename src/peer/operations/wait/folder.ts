@@ -1,20 +1,21 @@
-// The work of one folder, in the order in which `wait` needs it: merge the heads of the others, scan the directory, write the
-// result, prove its copies and publish it. The first two are barriers, which run once; the rest is observed until it is done.
+// The steps of `wait` for one folder, in order: merge the other machines' heads, scan the directory, write the result,
+// prove its copies and publish it. Merging and scanning are repeated only until they succeed, so later edits do not
+// restart them. The other steps are polled until they are done.
 
 import type { SettledFolder, WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Membership } from '../../../core/ports.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import type { DiskStatus } from '../../../folders/types.ts'
-import { type BarrierDeps, takeIn } from '../barrier.ts'
 import { diskFindings } from '../../health/findings/unshared.ts'
 import { waitReasonsOf } from '../../health/findings/views.ts'
+import { type BarrierDeps, commitPending } from '../barrier.ts'
 import { failureOf, replicationReasons, sufficeWithSleepers } from './decide.ts'
 
 export class FolderWork {
   readonly folder: OpenFolder
-  /** Set by a check that found no reason. */
+  /** Set once a check finds no reason to wait. */
   settled: SettledFolder | undefined
   readonly #deps: BarrierDeps
   readonly #folders: Pick<AllFolders, 'requireCurrent'>
@@ -36,7 +37,7 @@ export class FolderWork {
     this.#membership = membership
   }
 
-  /** `onStep` gets the reason for a step that may take long. */
+  /** Returns the remaining reasons to wait. `onStep` is called before each step that may take long. */
   async check(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { folder } = this
     const { name, isPaused, isView } = folder.options
@@ -78,10 +79,10 @@ export class FolderWork {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
     const { unreached, unmerged, scanning: heard } = await this.folder.mergeHeads(signal)
-    const scanning = heard.length > 0 ? heard : await this.folder.unheard(signal)
+    const scanning = heard.length > 0 ? heard : await this.folder.awaitedAuthors(signal)
     await this.folder.kept.snapshots.refresh({ signal })
     this.#isMerged = unreached.length + unmerged.length + scanning.length === 0
-    // Merged ignore rules may uncover local files.
+    // Scan again after a merge: changed ignore rules may no longer exclude some local files.
     if (this.#isMerged) this.#isScanned = false
     if (unreached.length > 0) return [{ kind: 'unreached', peers: unreached }]
     if (unmerged.length > 0) return [{ kind: 'unmerged', peers: unmerged }]
@@ -91,7 +92,7 @@ export class FolderWork {
   async #scan(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     const { disk } = this.folder
     onStep({ kind: 'scanning' })
-    const { unscanned } = await takeIn(this.#deps, { folders: [this.folder], mounts: 'none', signal })
+    const { unscanned } = await commitPending(this.#deps, { folders: [this.folder], mounts: 'none', signal })
     const [failed] = unscanned
     if (failed && codeOf(failed.error) !== 'FOLDER_PAUSED') throw failed.error
     if (failed) return [{ kind: 'directory', why: sentenceOf(failed.error) }]
@@ -99,7 +100,7 @@ export class FolderWork {
     return this.#isScanned ? [] : [{ kind: 'changing' }]
   }
 
-  /** A search for missing blocks takes half a minute. The copies show sooner that only lost files are left. */
+  /** Stops waiting if only lost files remain. The replication status shows that sooner than a 30 s block search. */
   async #whileWriting(writing: WaitReason, signal: AbortSignal): Promise<WaitReason[]> {
     const { files = 0 } = writing
     const hasAdvanced = files !== this.#filesToWrite
@@ -110,14 +111,14 @@ export class FolderWork {
     return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
   }
 
-  /** The first head of a machine that has just shared the folder may arrive after the merge. */
+  /** Whether a live machine is still on its first scan. Its first head may arrive after the merge. */
   get #isReadElsewhere(): boolean {
     return this.folder.others.some(
       ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',
     )
   }
 
-  /** A lean or partial directory is no copy, and its machine is not asked to hold one. */
+  /** Whether any member can hold a copy. A machine on which the folder is lean or partial is never asked for one. */
   get #hasHolder(): boolean {
     const { others, state, self } = this.folder
     const machines = [...others, { peer: self, keeps: state.roots.keeps }]
@@ -126,7 +127,7 @@ export class FolderWork {
   }
 }
 
-/** The work in progress, or else the findings. Pure. */
+/** The reasons to wait for a directory: the scan or write in progress, or else its findings. */
 export function diskReasons(disk: DiskStatus, folder: string): WaitReason[] {
   const { missing, deselecting } = disk
   const { files, bytes, cause, why } = missing

@@ -1,17 +1,18 @@
-// How often `wait` checks, and how long it tolerates each obstacle. None of these times can make it succeed while work remains.
+// How often `wait` checks, and how long it tolerates each obstacle. None of these times can make it succeed while work
+// remains.
 import type { WaitReason } from '../../../api/wait.ts'
 
 export const waitLimits = {
-  /** Between checks. Most waits end within a second, and a check of copies costs a request to each driver. */
+  /** Delay between checks. Most waits end within a second, and checking copies costs a request to each coordinator. */
   poll: { firstMs: 10, mostMs: 200 },
-  /** Covers grouping a change, also when another machine has to adopt it. */
+  /** How long to wait for a change's first copy. It covers grouping, even if another machine must adopt the change. */
   firstCopyMs: 15_000,
-  /** A machine that knows no member, and is connected to a peer that has not proven to be one within this time, is alone. */
+  /** After this time, a machine that has a connection but has found no other member assumes that it is the only one. */
   aloneMs: 5_000,
   /** Unfinished pins that are checked at a time. */
   pinsAtOnce: 16,
   pathsNamed: 5,
-  /** Reasons in an error; a cluster may have a million pins. */
+  /** The most reasons that an error lists, since a cluster may have a million pins. */
   reasonsMax: 20,
 } as const
 
@@ -23,7 +24,7 @@ const brief = 3_000
 /** Longer than a worker's retry and the detection of a failed member. */
 const long = 15_000
 
-/** A reason that stays the same for this long blocks the work. */
+/** For each kind of reason to wait, how long it may stay unchanged before `wait` gives up. */
 export const patienceMs: Record<WaitReason['kind'], number> = {
   asking: working,
   merging: working,
@@ -54,7 +55,7 @@ export const patienceMs: Record<WaitReason['kind'], number> = {
   failing: long,
   // A member that returns after a change of the members needs half a minute to exchange its records.
   untracked: 3 * long,
-  // Their figures change only when a whole group or batch is done.
+  // These need longer, because their progress figures change only when a whole group or batch is done.
   deselecting: 4 * long,
   holding: 4 * long,
 }

@@ -1,10 +1,10 @@
-// The work on replicas outside the open folders: the cluster's pins, and what this machine holds for others.
+// The part of `wait` for replicas outside the open folders: the cluster's pins, and the copies held here for others.
 // The pins are listed once; after that only the unfinished ones are checked.
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
-import type { Membership } from '../../../core/ports.ts'
 import type { Pins } from '../../../content/pins/pins.ts'
+import type { Membership } from '../../../core/ports.ts'
 import { waitReasonsOf } from '../../health/findings/views.ts'
 import { listPins, type PinningDeps } from '../pins.ts'
 import { obstacleOf, pinReasons, sufficeWithSleepers } from './decide.ts'
@@ -14,7 +14,7 @@ export class PinWork {
   count = 0
   readonly #pinning: PinningDeps
   readonly #pins: Pins
-  /** By CID, the reasons of the last check; those checked longest ago come first. */
+  /** The latest reasons to wait for each unfinished pin, by CID. The pin checked longest ago comes first. */
   #unfinished: Map<string, WaitReason[]> | undefined
 
   constructor(pinning: PinningDeps, pins: Pins) {
@@ -45,7 +45,7 @@ export class PinWork {
     return unfinished
   }
 
-  /** Goes on while pins turn out to be finished. */
+  /** Checks the unfinished pins in batches, until a batch has no pin that has finished. */
   async #checkSome(unfinished: Map<string, WaitReason[]>, signal: AbortSignal): Promise<void> {
     const checkOne = async ([text, before]: [string, WaitReason[]]): Promise<void> => {
       const cid = CID.parse(text)
@@ -61,13 +61,13 @@ export class PinWork {
   }
 }
 
-/** What only the totals show: replicas that this machine is fetching, and blocked folders other than `except`. */
+/** Reasons to wait that no pin's status shows: replicas being fetched here, locks, and folders not in `except`. */
 export async function holdingReasons(
   pins: Pins,
   { except, membership, copies }: { except: readonly string[]; membership: Membership; copies: number },
   signal: AbortSignal,
 ): Promise<WaitReason[]> {
-  const { reasons, isCopying, doubt, unreached } = await pins.waiting({ except, signal })
+  const { reasons, isCopying, doubt, unreached } = await pins.shortage({ except, signal })
   const { reservedBytes } = pins.summary()
   const locks = new Set(pins.pool.doubtedLocks().values())
   const blocked = reasons.filter(

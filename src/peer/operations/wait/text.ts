@@ -1,5 +1,5 @@
-// The sentences for the reasons of `wait`, for its progress and its error. Machines appear as peer IDs, which the CLI replaces
-// with names.
+// The sentences for the reasons of `wait`, for its progress and its error. Machines appear as peer IDs, which the CLI
+// replaces with names.
 import type { WaitReason } from '../../../api/wait.ts'
 import { formatSize } from '../../../core/units.ts'
 

@@ -1,5 +1,5 @@
-// `wait`: the one signal that a peer has finished its work. It catches up with the members, and then follows each folder and
-// the pins until they are done or blocked. It exists only during a call, so a peer that nobody waits for pays nothing.
+// `wait`: the single way to learn that a peer has finished its work. It catches up with the members, and then polls
+// each folder and the pins until they are done or blocked. Nothing runs in the background between calls.
 
 import { isAbsolute } from 'node:path'
 import type { FindingInfo } from '../../../api/findings.ts'
@@ -11,20 +11,20 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import type { ActivityDeps } from '../../../core/activities.ts'
 import { formatTime } from '../../../core/units.ts'
-import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { FoldersError } from '../../../folders/errors.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { AllFolders } from '../../../folders/registry/all-folders.ts'
+import { unopenedFindings } from '../../health/findings/unshared.ts'
+import { waitReasonsOf } from '../../health/findings/views.ts'
 import type { Config } from '../../home/config.ts'
 import { NodeError, UnsettledError } from '../../home/errors.ts'
+import type { Mounts } from '../../mounts/mounts.ts'
 import { missingAdmission } from '../../node/access/give-role.ts'
 import { catchUp } from '../../node/catch-up.ts'
 import { requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
-import { takeIn } from '../barrier.ts'
-import { unopenedFindings } from '../../health/findings/unshared.ts'
-import { waitReasonsOf } from '../../health/findings/views.ts'
+import { commitPending } from '../barrier.ts'
 import { requireCount, typedFolderName } from '../folders/arguments.ts'
-import type { Mounts } from '../../mounts/mounts.ts'
 import type { Operations } from '../in-flight.ts'
 import type { PinningDeps } from '../pins.ts'
 import { refuseOnStorage } from '../role-guard.ts'
@@ -52,7 +52,8 @@ export function peerWait(deps: WaitDeps): Peer['wait'] {
   return (options = {}) =>
     deps.operations.run(options, async (signal) => {
       const settled = await waitForWork(deps, { ...options, signal })
-      // All possible work can be done, and a second machine or the off-site copy still be missing. The result stands without the list.
+      // Content can be unsafe even when all possible work is done, e.g. without a second machine or an off-site copy.
+      // Add those findings, but do not fail if they cannot be read.
       const all = await deps.findings({ signal }).catch(() => [])
       const concerns = ({ folder }: FindingInfo): boolean =>
         options.folder === undefined || folder === undefined || settled.folders.some(({ name }) => name === folder)
@@ -68,11 +69,11 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   // A hub, or a peer of an open network, has no folders and no copies.
   if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
   requireMember(components)
-  // Each folder is scanned below. An event for the disks would cause a second scan.
+  // Wake the idle membership and store workers, but not those of directories, which would repeat the scans below.
   for (const part of [deps.activities?.members, deps.activities?.store]) part?.note()
-  let waiting: Waiting | undefined
+  let waiting: WaitRun | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
-    waiting = new Waiting(deps, signal, options.onProgress)
+    waiting = new WaitRun(deps, signal, options.onProgress)
     return waiting.run(folder)
   }
   const { signal = new AbortController().signal } = options
@@ -86,7 +87,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   }
 }
 
-class Waiting {
+class WaitRun {
   readonly #deps: WaitDeps
   readonly #online: Online
   readonly #signal: AbortSignal
@@ -123,7 +124,7 @@ class Waiting {
     if (trouble) return waitReasonsOf([{ cause: 'excluded', trouble }])
     if (peers.length > 0) return [{ kind: 'unreached', peers }]
     if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
-    // The only address of a cluster's first machine may be that of a hub.
+    // A `bootstrap` setting does not prove that other members exist: a cluster's first machine may list only a hub.
     const isAlone =
       host.network.connected().length > 0 && this.#deps.clock.monotonicMs() - sinceMs >= waitLimits.aloneMs
     return isAlone ? [] : [{ kind: 'joining' }]
@@ -140,7 +141,7 @@ class Waiting {
     await folders?.private.current()
     await this.#mounts()
     await this.#unopened()
-    // A folder without a directory leaves nothing here when this machine loses it.
+    // Skip a folder that this machine has lost access to, unless it has a directory here that could hold changes.
     const isLost = ({ access, isKnown }: OpenFolder): boolean => access === 'none' || isKnown === false
     const open = (folders?.all() ?? []).filter((one) => one.options.path !== undefined || !isLost(one))
     const pins = new PinWork(this.#deps.pinning(), components.pins)
@@ -148,7 +149,7 @@ class Waiting {
       Promise.all(open.map((one) => this.#folder(one))),
       isStorage || this.#follow(() => pins.check(this.#signal)),
     ])
-    // The totals would repeat the reasons of the pins.
+    // Run `holdingReasons` only if nothing else is blocked, because it would repeat the reasons of the pins.
     if (this.#reasons.size === 0) {
       const except = open.flatMap(({ ids }) => ids)
       const vault = components.ledger.isEmpty ? [] : [(await components.openVault()).pins]
@@ -179,7 +180,7 @@ class Waiting {
     }
   }
 
-  /** Waits for the folders that could not be opened so far, or for one of them. False if it is still not open. */
+  /** Waits for the folders that could not be opened so far, or for the one named. False if any is still not open. */
   async #unopened(only?: string): Promise<boolean> {
     const reasons = (): WaitReason[] =>
       waitReasonsOf(unopenedFindings(this.#online.folders?.unopened() ?? [])).filter(
@@ -195,7 +196,11 @@ class Waiting {
     await this.#follow(async (onStep) => {
       onStep({ kind: 'scanning' })
       // Each directory is scanned later, when the others' ignore rules have been merged.
-      const { findings } = await takeIn(this.#deps, { folders: [], mounts: folder ?? 'all', signal: this.#signal })
+      const { findings } = await commitPending(this.#deps, {
+        folders: [],
+        mounts: folder ?? 'all',
+        signal: this.#signal,
+      })
       return waitReasonsOf(findings)
     })
   }
@@ -208,7 +213,7 @@ class Waiting {
     let work: FolderWork | undefined
     await this.#follow(
       async (onStep) => {
-        // A change of its options or of this machine's access opens it again.
+        // Look the folder up each time, because a change of its options or of this machine's access reopens it.
         await folders.private.current()
         const unmoved = isView ? undefined : await conversions.move(id, this.#signal)
         if (unmoved) return [{ kind: unmoved.waitingFor === 'access' ? 'arriving' : 'merging' }]
@@ -238,7 +243,7 @@ class Waiting {
     }
     let firstSeen: FirstSeen = new Map()
     for (let round = 1; ; round++) {
-      // A repeated step says less than the obstacle that the last round found.
+      // Show steps only in the first round. After that, the obstacle from the last round is more informative.
       const onStep = (reason: WaitReason): void => void (round === 1 && show([reason]))
       const reasons = await abortable(check(onStep), this.#signal).catch((error: unknown) => {
         this.#signal.throwIfAborted()

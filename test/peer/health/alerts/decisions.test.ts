@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { mergeConfig } from '../../../../src/peer/home/config.ts'
 import { nextStep } from '../../../../src/peer/health/alerts/incidents.ts'
 import { routersIn } from '../../../../src/peer/health/alerts/networks.ts'
 import { safetyOf } from '../../../../src/peer/health/findings/verdict.ts'
 import { mergeAbsence } from '../../../../src/peer/health/problems/absence.ts'
+import { AbsenceTracker } from '../../../../src/peer/health/problems/absence-tracker.ts'
 import { isDue, lacksAfter, lacksWith } from '../../../../src/peer/health/problems/content.ts'
 import { problemsOf } from '../../../../src/peer/health/problems/list.ts'
-import { Lookout } from '../../../../src/peer/health/problems/absence-tracker.ts'
 import { forOutside } from '../../../../src/peer/health/problems/problem.ts'
 import { fullInMs } from '../../../../src/peer/health/problems/trend.ts'
+import { mergeConfig } from '../../../../src/peer/home/config.ts'
 import { evidenceOf } from './evidence.ts'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
@@ -65,7 +65,7 @@ test('nothing that leaves the machine names a file or a private folder', () => {
   }
 })
 
-test('files on a sleeping laptop wait calmly, and missing evidence ends no problem', () => {
+test('files on a sleeping laptop raise no early alert, and missing evidence resolves no problem', () => {
   const lost = { files: 1, paths: ['f2.mov'], away: ['laptop'] }
   const facts = { replicas: {}, waiting: { pins: 0, reasons: [] }, folders: [], machines: 2 }
   const asleep = { ...facts, lost: [{ name: 'f2.mov', ...lost }], sleepers: ['laptop'], areOnlySleepersAway: true }
@@ -96,13 +96,13 @@ test('a disk that fills steadily is reported in time, and one large import is no
   assert.equal(said({ disks: [disk], listed: new Set(['space//data']) }).length, 1)
 })
 
-test('a laptop counts only in the network where it last reached the NAS', () => {
+test('a laptop counts an absence only in the network where it last reached the NAS', () => {
   const [docker, home] = ['172.17.0.1/16', '192.168.7.20/24/02:00:00:00:00:01']
   const watchedIn = (networks, lateMs = 0) => {
-    const lookout = new Lookout({ absences: [], isolatedMs: 0, networks: [] })
+    const lookout = new AbsenceTracker({ absences: [], isolatedMs: 0, networks: [] })
     const addresses = ['/ip4/172.17.0.1/tcp/1', '/ip4/192.168.7.2/tcp/1']
     const look = (atMs, liveness, networks) =>
-      lookout.look({
+      lookout.observe({
         ...{ monotonicMs: atMs, nowMs: atMs, dueMs: atMs - lateMs, networks },
         settings: mergeConfig({ presence: 'sometimes' }, {}),
         others: [{ peer: 'nas', presence: 'always', addresses, liveness, isProven: liveness === 'alive' }],
@@ -127,7 +127,7 @@ test('the router of an interface is found in the tables of Linux', () => {
   assert.equal(routersIn(routes, neighbor('0x0')).size, 0)
 })
 
-test('what others tell never adds time that nobody watched', () => {
+test('merging reported absences never adds time that no member observed', () => {
   const span = fc.nat(30 * dayMs)
   fc.assert(
     fc.property(span, span, span, span, (own, ownMore, told, toldMore) => {
@@ -140,7 +140,7 @@ test('what others tell never adds time that nobody watched', () => {
   )
 })
 
-test('beginnings and ends alternate, follow the list, and stay few however it flaps', () => {
+test('begin and end alerts alternate, follow the problem list, and stay few when it flaps', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 300_000 }), { maxLength: 300, size: 'max' }), (spans) => {
       const events = []
@@ -161,7 +161,7 @@ test('beginnings and ends alternate, follow the list, and stay few however it fl
   )
 })
 
-test('the way to a new majority includes new access keys', () => {
+test('the advice for a lost majority mentions access keys', () => {
   const voting = { state: 'lost', isInUse: true, absent: [], advice: 'recover' }
   assert.match(said({ voting }).join(), /recover\. Access keys .*'potluck key keep NAME'/)
 })

@@ -1,4 +1,4 @@
-// The evidence of a machine that is well, with changes.
+// Builds the evidence of a healthy machine, with overrides.
 import { mergeConfig } from '../../../../src/peer/home/config.ts'
 
 export const evidenceOf = ({ settings = {}, machines = [], folders = [], ...changed } = {}) => ({

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { CID } from 'multiformats/cid'
-import { assemble } from '../../../../src/peer/node/assemble.ts'
 import { Cluster } from '../../../../src/lab/sim/cluster.ts'
 import { UserDisk } from '../../../../src/lab/sim/folders/user-disk.ts'
 import { startLocalPeer } from '../../../../src/lab/sim/peer/environment.ts'
 import { streamOf } from '../../../../src/lab/sim/peer/program.ts'
 import { poolFolder } from '../../../../src/lab/sim/pool/workload.ts'
+import { assemble } from '../../../../src/peer/node/assemble.ts'
 
 const [secondMs, minuteMs, hourMs] = [1_000, 60_000, 3_600_000]
 const dayMs = 24 * hourMs
@@ -99,7 +99,7 @@ test('a laptop that is on for short times reports a dead NAS once, whatever its 
   assert.deepEqual(nas.events(), [])
 })
 
-test('a laptop without a network is calm, and so is the NAS, until the laptop has been gone for too long', async () => {
+test('neither an offline laptop nor the NAS reports a problem until the laptop has been absent too long', async () => {
   using house = await householdOf(['always', 'sometimes'])
   const [nas, laptop] = house
   await share(nas)
@@ -125,7 +125,7 @@ test('a laptop without a network is calm, and so is the NAS, until the laptop ha
   assert.deepEqual(laptop.events(), [])
 })
 
-test('a laptop is calm from the moment that it wakes or starts without a network', async () => {
+test('a laptop reports no problem when it wakes or starts without a network', async () => {
   using house = await householdOf(['always', 'sometimes'])
   const [nas, laptop] = house
   await share(nas)
@@ -180,7 +180,7 @@ test('rot that destroys the only copy of a file is followed by an alert about th
   assert.deepEqual(nas.events(), ['begin rot', 'begin lost'])
 })
 
-test('an idle household looks for problems rarely', async () => {
+test('an idle household rarely checks for problems', async () => {
   using house = await householdOf(['always', 'sometimes'], { 'alerts.after': hourMs })
   const [nas] = house
   await share(nas)
@@ -188,7 +188,7 @@ test('an idle household looks for problems rarely', async () => {
   const { reports } = nas.online.folders.get(poolFolder.name).kept
   const calls = [
     [reports, 'current'],
-    [nas.online.components.pins, 'waiting'],
+    [nas.online.components.pins, 'shortage'],
     [nas.online.problemCalls, 'call'],
   ]
   const spies = calls.map(([owner, name]) => mock.method(owner, name).mock)

@@ -1,4 +1,4 @@
-// A protection that ends without an admin's wish is a problem until it returns, and following the advice ends the problem.
+// A protection that ends without an admin's request is a problem until it returns. Following the advice resolves it.
 import assert from 'node:assert/strict'
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import test from 'node:test'
@@ -54,7 +54,7 @@ test('the end of the only off-site copy is reported, across a restart, until it 
   await says(nas, /safe on 2 machines/)
 })
 
-test('an admin who forgets the friend has asked for that', async () => {
+test('no lapse is reported if an admin forgets the off-site machine', async () => {
   await using cluster = await clusterOf([{ name: 'nas' }, { name: 'desktop' }])
   const [nas] = cluster
   const friend = await cluster.invite(nas, 'friend', { role: 'storage', zone: 'cabin' })

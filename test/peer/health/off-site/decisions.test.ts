@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
+import { planPin } from '../../../../src/content/pins/coordinator/plan.ts'
+import { joinOnOneSite } from '../../../../src/content/pins/one-site.ts'
+import { siteCauses, whyOnOneSite } from '../../../../src/content/pins/safety/sites.ts'
 import { limits } from '../../../../src/core/limits.ts'
 import { safetyOf } from '../../../../src/peer/health/findings/verdict.ts'
 import { offSiteOf } from '../../../../src/peer/health/off-site.ts'
 import { lacksAfter, lacksWith } from '../../../../src/peer/health/problems/content.ts'
 import { forOutside } from '../../../../src/peer/health/problems/problem.ts'
-import { planPin } from '../../../../src/content/pins/coordinator/plan.ts'
-import { joinOnOneSite } from '../../../../src/content/pins/one-site.ts'
-import { siteCauses, whyOnOneSite } from '../../../../src/content/pins/safety/sites.ts'
 
 const machines = fc.uniqueArray(
   fc.record({
@@ -41,7 +41,7 @@ function roundsOf(all, copies) {
   assert.fail('the copies keep moving')
 }
 
-test('copies elsewhere give way only to each other and to the first one at home', () => {
+test('off-site copies are displaced only by each other and by the first copy at home', () => {
   forAll((all, copies) => {
     const homes = all.filter(({ kind }) => kind === 'open').map(({ zone }) => zone)
     const elsewhere = (some) =>
@@ -72,7 +72,7 @@ test('an off-site copy needs a proof in a second zone that is named, and not mer
   assert.deepEqual(seen, new Set([undefined, 'single', 'members', 'room']))
 })
 
-test('the findings of all drivers fit one message, count a folder once, and lose nothing', () => {
+test('the findings of all coordinators fit one message, count a folder once, and lose nothing', () => {
   const found = Array.from({ length: 3000 }, (_, at) => ({
     cause: siteCauses[at % siteCauses.length],
     isFolder: at % 3 > 0,
@@ -118,7 +118,7 @@ test('zones that differ only in case are one, with a warning; one house needs no
   assert.equal(factsOf([], { members: [nas, { ...nas, peer: 'D' }] }).offSite, undefined)
 })
 
-test('after a day it is a problem that names no private folder outside, and only evidence ends it', () => {
+test('a missing off-site copy is a problem after a day, hides private names in alerts, and ends only on evidence', () => {
   const patience = { allowedMs: () => 0, lostMs: 0 }
   const [lack] = Array(24)
     .fill(3_600_000)

@@ -60,7 +60,7 @@ function begin(url, piece) {
 }
 const statusOf = async (sending) => (await once(sending, 'response'))[0].resume().statusCode
 
-test('files arrive beside what is there, and the answers do not depend on it', async () => {
+test('uploads never replace existing files, and the responses do not reveal them', async () => {
   const url = await linkTo('photos/inbox')
   const answers = [
     await put(url, 'new.jpg', 'a'),
@@ -83,7 +83,7 @@ test('files arrive beside what is there, and the answers do not depend on it', a
   assert.equal(Math.round((Date.parse(info.expires) - Date.parse(info.made)) / 86_400_000), 7)
 })
 
-test('nothing else can be done with it, and a link that shows takes nothing', async () => {
+test('an upload link allows only uploads, and a download link accepts none', async () => {
   const url = await linkTo('photos/inbox', { name: '<i>party' })
   const before = await filesIn('photos')
   for (const path of ['/Secret.jpg', '/absent.jpg', '/?download', '/Secret.jpg?raw', '/?size=small'])
@@ -152,7 +152,7 @@ test('an upload may be slow, any other body may not, and one that is cut off lea
   assert.deepEqual(await filesIn('photos/slow'), { slow: 'abcdef', last: 'wxyz' })
 })
 
-test('it needs its password, and ends with `link rm` or with its folder', async () => {
+test('an upload link needs its password, and ends with `link rm` or with its folder', async () => {
   await nas.peer.folders.create('drop', { private: true })
   const [locked, open] = [await linkTo('drop', { password: 'sesame' }), await linkTo('drop')]
   assert.equal((await put(locked, 'a', 'a'))[0], 401)

@@ -22,7 +22,7 @@ async function wayBack({ peer }) {
 
 const portOf = async ({ peer }) => /tcp\/(\d+)/.exec((await peer.status()).addresses[0])[1]
 
-test('only a printed key, or a kit that reaches a surviving holder, is a way back', async () => {
+test('only a printed key, or a kit that reaches a surviving holder, allows recovery', async () => {
   await using cluster = new Cluster()
   const { nas, friend } = await household(cluster, { thesis: 'text' })
   assert.deepEqual(await wayBack(nas), ['loss', 'unprinted'])
@@ -61,7 +61,7 @@ test('a restore names the folders in the trash, and brings them back if asked', 
   assert.deepEqual(fresh.readAll('back'), { 'docs/thesis': 'text', 'taxes/return': 'figures' })
 })
 
-test('an earlier version stands in for one that never reached the friend, until the newest can be had', async () => {
+test('an earlier version is restored in place of one that has no off-site copy, until the newest is available', async () => {
   await using cluster = new Cluster()
   const drafts = { thesis: 'first draft', letter: 'first letter', gone: 'deleted later' }
   const { nas, friend } = await household(cluster, drafts, { capacity: 3 * MiB })

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
-import { conclude, exposureOfRecord, findingOf, Tally, untracked } from '../../../../src/peer/health/risk/decide.ts'
-import { riskLimits } from '../../../../src/peer/health/risk/limits.ts'
 import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../../../src/content/pins/safety/exposure.ts'
+import { conclude, exposureOfRecord, findingOf, RiskTally, untracked } from '../../../../src/peer/health/risk/decide.ts'
+import { riskLimits } from '../../../../src/peer/health/risk/limits.ts'
 
 const seeded = { seed: 1, numRuns: 3_000 }
 const target = 'm0'
@@ -35,7 +35,7 @@ function exposureIn(all, { isReported = true } = {}) {
   return exposureOfCopies(evidence, { targets: new Set([target]), silent: new Set(peers(({ isSilent }) => isSilent)) })
 }
 
-test('proven means that the death loses nothing, and loss that no copy survives', () => {
+test('"proven" means that losing the machine loses nothing, and "loss" that no copy survives', () => {
   const seen = new Set()
   const holds = fc.property(machines, (all) => {
     const [own, ...others] = all
@@ -85,7 +85,7 @@ test('a late write turns unknown into loss, and changes nothing else', () => {
 test('findings count everything, name a limited number, and the worst gives the verdict', () => {
   const parts = fc.array(fc.constantFrom(0, 1, 2), { maxLength: 600, size: 'max' })
   const holds = fc.property(fc.oneof(parts, fc.array(fc.constantFrom(0, 1))), fc.boolean(), (all, isSoleAdmin) => {
-    const tally = new Tally('files')
+    const tally = new RiskTally('files')
     const exposures = all.map((level) => ({ level, obstacles: [] }))
     for (const [at, exposure] of exposures.entries()) tally.add(exposure, `file ${at}`, 10)
     const { verdict, findings } = conclude([

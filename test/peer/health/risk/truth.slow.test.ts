@@ -47,7 +47,7 @@ async function unreadable(machine: Machine, contents: Record<string, Buffer>): P
   return (await Promise.all(reads)).flat().sort()
 }
 
-test('what was written while the only holder was offline is what is lost', async () => {
+test('exactly the content written while the only holder was offline is lost', async () => {
   await using machines = await clusterOf([{}, {}])
   const [laptop, attic] = machines
   const contents = { 'photos/old.jpg': bytesOf(3 * MiB, 1), 'photos/2025/small.txt': Buffer.from('small') }

@@ -1,10 +1,11 @@
-// Every promise first takes in this machine's pending changes, and names those that it could not. Whole peers in virtual time.
+// Snapshots, leaving, drills and restores first include this machine's pending changes, and report those that they
+// could not. Whole peers in virtual time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Members } from '../../../../src/network/members/members.ts'
 import { Grouping } from '../../../../src/content/pins/groups/grouping.ts'
 import { poolFolder } from '../../../../src/lab/sim/pool/workload.ts'
+import { Members } from '../../../../src/network/members/members.ts'
 import { dayMs, fileOf, worldOf } from '../../../content/pool/world.ts'
 
 const [whole, { name }] = [{ role: 'whole' }, poolFolder]

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../../src/base/clock.ts'
-import { times } from '../../../../src/core/times.ts'
+import { pinTimes } from '../../../../src/content/pins/limits.ts'
 import { pinKey } from '../../../../src/content/pins/pin.ts'
 import { World } from '../../../content/pins/world.ts'
 
@@ -27,10 +27,10 @@ test('a copy stops counting as soon as its damage is found, and the others go on
   const { store, pins } = world.peer('b')
   const startMs = world.clock.monotonicMs()
   await world.run(store.verify())
-  await world.run(pins.mend())
+  await world.run(pins.repair())
   assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
   assert.equal((await world.status(other, 'a')).held, 2)
-  assert.ok(world.clock.monotonicMs() - startMs < times.holdQueueMs)
+  assert.ok(world.clock.monotonicMs() - startMs < pinTimes.holdQueueMs)
 })
 
 test('a broken copy stops counting although its disk takes no more writes', async () => {
@@ -46,15 +46,15 @@ test('a broken copy stops counting although its disk takes no more writes', asyn
   assert.ok(!holders.includes('b'))
 })
 
-test('mending waits for a withdrawal that another check has begun', async () => {
+test('repair waits for a withdrawal that another check has begun', async () => {
   const { world, dag } = await heldTwice()
   await using _world = world
   const { store, pins } = world.peer('b')
   const holder = pins.workers.find(({ name }) => name === 'holding copies')
   world.reportsSlowly = () => sleep(world.clock, 500)
-  holder.lacks(pinKey(dag.root), 'a')
+  holder.noteFailedAudit(pinKey(dag.root), 'a')
   await world.run(store.verify())
-  await world.run(pins.mend())
+  await world.run(pins.repair())
   assert.ok(!(await world.status(dag, 'a')).holders.includes('b'))
 })
 
@@ -82,26 +82,26 @@ test('a full disk that is freed takes its copies within seconds', async () => {
   assert.deepEqual((await world.status(dag)).holders.sort(), ['a', 'b'])
 })
 
-test('what is being copied anywhere is known to every member', async () => {
+test('every member knows when content is being copied anywhere', async () => {
   await using world = await World.of(['a', 'b', 'c'])
   world.peer('c').lies = 'fetching'
   let dag = world.dag()
   for (let leaves = 4; world.walk(dag)[0] === 'c'; leaves++) dag = world.dag(leaves)
   await world.pin('a', dag)
   await world.clock.advance(10_000)
-  for (const name of ['a', 'b', 'c']) assert.equal((await world.run(world.peer(name).pins.waiting())).isCopying, true)
+  for (const name of ['a', 'b', 'c']) assert.equal((await world.run(world.peer(name).pins.shortage())).isCopying, true)
   world.peer('c').lies = false
   await world.run(world.peer('a').pins.wait(dag.root, 3))
-  assert.deepEqual(await world.run(world.peer('c').pins.waiting()), { pins: 0, reasons: [], unreached: [] })
+  assert.deepEqual(await world.run(world.peer('c').pins.shortage()), { pins: 0, reasons: [], unreached: [] })
 })
 
 test('a member that does not answer makes the answer doubtful', async () => {
   await using world = await World.of(['a', 'b', 'c'])
   world.away('c', 'suspect')
-  assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'silence')
+  assert.equal((await world.run(world.peer('a').pins.shortage())).doubt, 'silence')
 })
 
-test('the copies of a failed member are not counted while their driver has not noticed the failure', async () => {
+test('the copies of a failed member are not counted even before their coordinator notices the failure', async () => {
   await using world = await World.of(['a', 'b', 'c'])
   let dag = world.dag()
   for (let leaves = 4; world.walk(dag)[0] !== 'b'; leaves++) dag = world.dag(leaves)
@@ -110,9 +110,9 @@ test('the copies of a failed member are not counted while their driver has not n
   await world.clock.advance(60_000)
   const catchUp = world.lag('b')
   world.away('c')
-  assert.equal((await world.run(world.peer('a').pins.waiting())).doubt, 'presence')
+  assert.equal((await world.run(world.peer('a').pins.shortage())).doubt, 'presence')
   catchUp()
-  const { pins, doubt } = await world.peer('b').pins.waiting()
+  const { pins, doubt } = await world.peer('b').pins.shortage()
   assert.deepEqual({ pins, doubt }, { pins: 1, doubt: undefined })
 })
 

@@ -1,16 +1,16 @@
-// The safety model against trying every loss.
+// Compares the safety model with a brute-force enumeration of all losses.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Block, codecs } from '../../../../src/core/block.ts'
-import { encodeState } from '../../../../src/folders/map/encoding.ts'
-import { emptyState } from '../../../../src/folders/map/join.ts'
-import { hasWholeCopies } from '../../../../src/folders/replication/legacy.ts'
 import { Groups } from '../../../../src/content/pins/groups/groups.ts'
 import { RecentCopies } from '../../../../src/content/pins/groups/recent-copies.ts'
 import { byHolders, byOtherHolders, isJustified } from '../../../../src/content/pins/safety/deletion.ts'
 import { exposureOfCopies, levels } from '../../../../src/content/pins/safety/exposure.ts'
 import { holdersOf, summarize, withoutCopies, withRecentCopies } from '../../../../src/content/pins/safety/verdict.ts'
+import { Block, codecs } from '../../../../src/core/block.ts'
+import { encodeState } from '../../../../src/folders/map/encoding.ts'
+import { emptyState } from '../../../../src/folders/map/join.ts'
+import { hasWholeCopies } from '../../../../src/folders/replication/legacy.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
 const zones = { A: 'home', B: 'home', C: 'office', D: 'office', E: 'friend' }
@@ -20,7 +20,7 @@ const zoneOf = (peer) => zones[peer]
 function stateOf(places, copies = 3) {
   const holders = Object.entries(places).map(([peer, state]) => ({ peer, state, doneBytes: 0 }))
   const absent = holders.flatMap(({ peer, state }) => (state === 'away' ? [peer] : []))
-  const pin = { wishes: [{ id: 'w', by: 'A', copies }], group: { blocks: 1, placement: {} } }
+  const pin = { pinRequests: [{ id: 'w', by: 'A', copies }], group: { blocks: 1, placement: {} } }
   return { key: 'group/set/0', pin, report: { holders, absent, possible: machines.length } }
 }
 
@@ -108,7 +108,7 @@ test('the head of an absent machine of an earlier release justifies no deletion'
   assert.deepEqual([await withB('well'), await withB(undefined)], [true, false])
 })
 
-test('recent copies count while a group is being proven, unless its driver knows better', () => {
+test('recent copies count while a group is being proven, unless its coordinator contradicts them', () => {
   const said = (places) => {
     const states = [stateOf(places)]
     const { state, copies } = withRecentCopies(withoutCopies(summarize(states, 3)), states, [['A', 'B']])
@@ -129,8 +129,14 @@ test('a late proof of the state before a commit does not replace the copies of t
   assert.deepEqual([recent.of(before), recent.of(after)], [[['A', 'B', 'C']], [['A', 'B']]])
 })
 
-test('the only member needs no report to know what its death loses', () => {
+test('the only member needs no report to know what would be lost with it', () => {
   const evidence = { holders: undefined, isBehind: false, keepers: [], involved: [] }
-  const exposure = exposureOfCopies(evidence, { targets: new Set(['A']), silent: new Set(), isAlone: true })
+  const exposure = exposureOfCopies(evidence, { targets: new Set(['A']), silent: new Set(), offline: [] })
   assert.deepEqual(exposure, { level: levels.loss, obstacles: [] })
+})
+
+test('while all other members are offline, a report that lags does not mean that copies are being made', () => {
+  const evidence = { holders: undefined, isBehind: true, keepers: [], involved: [] }
+  const exposure = exposureOfCopies(evidence, { targets: new Set(['A']), silent: new Set(), offline: ['B'] })
+  assert.deepEqual(exposure, { level: levels.unknown, obstacles: [{ reason: 'offline', peerId: 'B' }] })
 })

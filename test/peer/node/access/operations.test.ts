@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import test from 'node:test'
 import { libraryOperations } from '../../../../src/api/library.ts'
-import { named } from '../../../../src/api/operation.ts'
+import { listOperations } from '../../../../src/api/operation.ts'
 import { roles } from '../../../../src/core/rights.ts'
 import { rawBlock } from '../../../interfaces/library/peers.ts'
 import { Cluster, type Machine, offline } from '../../../twins/cluster.ts'
@@ -194,7 +194,7 @@ const rows: Record<string, Row> = {
   stop: ['all'],
 }
 
-const declared = new Map(named(libraryOperations).map(({ name, operation }) => [name.join('.'), operation]))
+const declared = new Map(listOperations(libraryOperations).map(({ name, operation }) => [name.join('.'), operation]))
 
 /** 'done', 'empty' for a list without items, or the code of the error. */
 async function outcomeOf(peer: object, key: string, given: unknown[]): Promise<string> {

@@ -1,5 +1,5 @@
 // Joining without an open port, on loopback: through a member that forwards a ticket, and through a DHT that the test starts.
-// Machines that listen nowhere stand for those behind NAT; test/net/lab has real NATs.
+// Machines that listen nowhere stand for those behind NAT; test/network/p2p/lab has real NATs.
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import test from 'node:test'

@@ -1,4 +1,4 @@
-// Tickets from end to end: who is admitted, with which key, and every way in which a ticket stops working.
+// Tickets from end to end: which machines are admitted, with which key, and every way in which a ticket stops working.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import test from 'node:test'

@@ -1,7 +1,9 @@
 // Batches and paged listings through the library of a real peer.
 
 import assert from 'node:assert/strict'
+import { renameSync } from 'node:fs'
 import test from 'node:test'
+import { DeletionPace } from '../../../../src/folders/disk/scan/deletion-pace.ts'
 import { SharedState } from '../../../../src/folders/state/state.ts'
 import { Cluster } from '../../../twins/cluster.ts'
 import { until } from '../../../twins/until.ts'
@@ -102,4 +104,20 @@ test('names that differ only in case or Unicode form are one name, except for pu
   assert.deepEqual(codes(moved), [`${decomposed} TARGET_EXISTS`, 'X TARGET_EXISTS'])
   await folders.move('f', 'trip', 'Trip')
   assert.deepEqual(await namesIn(folders, 'f'), ['Trip', decomposed, 'X'])
+})
+
+test('undelete restores a directory whose deletion is still settling', async (t) => {
+  await using machines = new Cluster()
+  const nas = await machines.start('nas')
+  const { folders } = nas.peer
+  const files = { kept: 'kept', 'trip/a': 'a', 'trip/b': 'b' }
+  nas.writeAll('f', files)
+  await folders.share(nas.at('f'))
+  await nas.peer.wait({ folder: 'f' })
+  const note = t.mock.method(DeletionPace.prototype, 'note')
+  renameSync(nas.at('f/trip'), nas.at('trash'))
+  await until('the deletion is noticed', () => note.mock.callCount() > 0)
+  assert.deepEqual((await folders.undelete('f', ['trip'])).done, ['trip'])
+  await nas.peer.wait({ folder: 'f' })
+  assert.deepEqual(nas.readAll('f'), files)
 })

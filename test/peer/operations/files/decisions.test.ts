@@ -22,7 +22,7 @@ const name = fc.constantFrom(
 )
 const arrival = fc.record({ name, cid: fc.constantFrom('1', '2', '3', '4', '5'), anyName: fc.boolean() })
 
-test('no arrival hides another, and the same ones are all skipped a second time', () => {
+test('no uploaded file hides another, and uploading the same files again skips them all', () => {
   const property = fc.property(fc.array(arrival, { maxLength: 20 }), name, (arrivals, directory) => {
     const contents = new Contents(new Map([[directory, { type: 'folder', cid: '1' }]]))
     const folded = new Set([foldedName(directory)])

@@ -6,10 +6,10 @@ import { after, test } from 'node:test'
 import sharp from 'sharp'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { openGateway } from '../../../../src/interfaces/gateway/server.ts'
-import { onLoopback, Phone } from '../../devices/phone.ts'
 import { Client, servedCluster } from '../../../interfaces/s3/harness.ts'
-import { until } from '../../../twins/until.ts'
 import { answerOf, basic, serve } from '../../../interfaces/webdav/served.ts'
+import { until } from '../../../twins/until.ts'
+import { onLoopback, Phone } from '../../devices/phone.ts'
 import { cidOf, namesIn, streamOf } from './content.ts'
 
 const machines = await servedCluster([onLoopback])

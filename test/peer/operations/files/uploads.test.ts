@@ -42,7 +42,7 @@ test('an upload survives a broken stream, a restart and a collection, and has th
   assert.deepEqual(await folders.uploadCancel(...claim), { bytes: 0 }, 'the parts are gone')
 })
 
-test('content decides what is skipped, and a claimed CID gives nothing from elsewhere', async () => {
+test('duplicates are detected by content, and a claimed CID gives no access to other content', async () => {
   await using machines = new Cluster()
   const { peer } = await machines.start('nas')
   const { folders } = peer

@@ -1,0 +1,17 @@
+// The thresholds above which `doctor` warns about this machine's clock and about late DHT announcements.
+
+export const healthLimits = {
+  /**
+   * `doctor` reports a larger difference from other peers' clocks. The measurement includes some seconds of network
+   * delay, and a clock that was set by hand is no more accurate than this.
+   */
+  clockSkewMs: 30_000,
+} as const
+
+export const healthTimes = {
+  /**
+   * `doctor` warns when announcements are this overdue. By then the provider records of the last announcement have used
+   * up half of their remaining lifetime.
+   */
+  announceLateMs: 13 * 3_600_000,
+} as const

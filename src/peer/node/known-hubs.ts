@@ -1,0 +1,167 @@
+// The hubs that a peer keeps dialing, like its bootstrap addresses. They are stored in the members table, so joining or
+// leaving a cluster clears them. `config bootstrap` shows and removes them, but they are not saved in that setting,
+// because a non-empty `bootstrap` also marks a machine as invited.
+
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { withoutPeerId } from '../../core/address.ts'
+import { limits } from '../../core/limits.ts'
+import type { Member } from '../../core/member.ts'
+import type { PeerId, PeerInfo } from '../../core/peer.ts'
+import type { Table, TableOperation } from '../../core/ports.ts'
+import type { Host } from '../../network/p2p/host.ts'
+import { hubProtocol } from '../../network/routing/hub-port.ts'
+import { bootstrapAddresses } from '../home/bootstrap.ts'
+import type { Config } from '../home/config.ts'
+import type { Components } from './assemble.ts'
+
+interface Hub extends PeerInfo {
+  /**
+   * `named`: given to `connect`. `met`: found in a cluster or at a bootstrap address. `removed`: removed by the user,
+   * until the user names it again.
+   */
+  origin: 'named' | 'met' | 'removed'
+}
+
+type Settings = Pick<Config, 'network' | 'bootstrap'>
+
+/** Whether an address is this peer's. Also compares whole addresses, since a bootstrap address may lack a peer ID. */
+export const isAddressOf = (address: string, { peer, addresses }: PeerInfo): boolean =>
+  address.endsWith(`/p2p/${peer}`) || addresses.includes(address)
+const addressOf = ({ peer, addresses }: PeerInfo): string => `${addresses[0]}/p2p/${peer}`
+
+/** The stored list of hubs. It works without a running peer. */
+export class HubList {
+  readonly #table: Table
+  readonly #network: Settings['network']
+
+  constructor(table: Table, network: Settings['network']) {
+    this.#table = table
+    this.#network = network
+  }
+
+  all(): Hub[] {
+    const rows = this.#table.range({ from: `hub/${this.#network}/`, to: `hub/${this.#network}0` })
+    return Array.from(rows, ([, bytes]) => JSON.parse(Buffer.from(bytes).toString()) as Hub)
+  }
+
+  /** In the open network any peer can claim to be a hub, so only hubs that the user has chosen are dialed. */
+  isWanted(hub: Hub, bootstrap: readonly string[]): boolean {
+    if (hub.origin === 'named' || bootstrap.some((address) => isAddressOf(address, hub))) return true
+    return hub.origin === 'met' && this.#network === 'private'
+  }
+
+  /** The `bootstrap` setting, followed by one address of each wanted hub that is not in it. */
+  shownWith(bootstrap: readonly string[]): string[] {
+    const others = this.all().filter((hub) => this.isWanted(hub, []) && !bootstrap.some((one) => isAddressOf(one, hub)))
+    return [...bootstrap, ...others.map(addressOf)]
+  }
+
+  /** Marks every stored hub as removed unless one of its addresses is in `listed`. */
+  retain(listed: readonly string[]): Promise<void> {
+    return this.remove(this.all().filter((hub) => !listed.some((address) => isAddressOf(address, hub))))
+  }
+
+  remove(hubs: readonly Hub[]): Promise<void> {
+    return this.put(hubs.map((hub) => ({ ...hub, origin: 'removed' })))
+  }
+
+  delete(peer: PeerId): Promise<void> {
+    return this.#table.write([{ delete: `hub/${this.#network}/${peer}` }])
+  }
+
+  async put(hubs: readonly Hub[]): Promise<void> {
+    const rowOf = (hub: Hub): TableOperation => ({
+      put: `hub/${this.#network}/${hub.peer}`,
+      value: Buffer.from(JSON.stringify(hub)),
+    })
+    if (hubs.length > 0) await this.#table.write(hubs.map(rowOf))
+  }
+}
+
+interface KnownHubsDeps {
+  host: Pick<Host, 'network' | 'stayConnected'>
+  members: Pick<Components['members'], 'isForgotten' | 'member' | 'onChange'>
+  table: Table
+  log: Log
+}
+
+/** Records the hubs that connect, and gives the host the list of peers to stay connected to. */
+export class KnownHubs implements Disposable {
+  readonly #deps: KnownHubsDeps
+  readonly #list: HubList
+  readonly #listeners = new DisposableStack()
+  #bootstrap: readonly string[]
+
+  constructor(deps: KnownHubsDeps, settings: Settings) {
+    const { host, members, table, log } = deps
+    this.#deps = deps
+    this.#list = new HubList(table, settings.network)
+    this.#bootstrap = bootstrapAddresses(settings)
+    const met = (peer: PeerId): void =>
+      void this.note(peer).catch((error: unknown) => log.warn(`a hub was not remembered: ${sentenceOf(error)}`))
+    this.#listeners.defer(host.network.onPeer(({ peer, connected }) => connected && met(peer)))
+    this.#listeners.defer(members.onChange(() => this.#apply()))
+    for (const { peer } of host.network.connected()) met(peer)
+    this.#apply()
+  }
+
+  wanted(): PeerInfo[] {
+    return this.#list
+      .all()
+      .filter((hub) => this.#list.isWanted(hub, this.#bootstrap) && !this.#deps.members.isForgotten(hub.peer))
+  }
+
+  /** An address of each hub that is not connected, except members that sleep or have left. */
+  unconnected(): string[] {
+    const connected = new Set(this.#deps.host.network.connected().map(({ peer }) => peer))
+    const isExcused = ({ presence, state }: Partial<Member> = {}): boolean =>
+      presence === 'sometimes' || state === 'left'
+    return this.wanted().flatMap((hub) =>
+      connected.has(hub.peer) || isExcused(this.#deps.members.member(hub.peer)) ? [] : addressOf(hub),
+    )
+  }
+
+  /** Remembers a connected peer if it is a hub. `named`: the address that the user gave for it. */
+  async note(peer: PeerId, named?: string): Promise<void> {
+    const connected = this.#deps.host.network.connected().find((one) => one.peer === peer)
+    const known = this.#list.all().find((hub) => hub.peer === peer)
+    if (!connected?.protocols.includes(hubProtocol)) {
+      const isNoHubAnyMore = known?.origin === 'met' && connected?.protocols.length
+      return isNoHubAnyMore ? await this.#list.delete(peer).then(() => this.#apply()) : undefined
+    }
+    const origin = named ? 'named' : (known?.origin ?? 'met')
+    // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. It comes
+    // second: the first address is shown to the user, and the given one is untested if the hub was already connected.
+    const earlier = known?.origin === 'named' ? known.addresses.slice(0, 2) : []
+    const given = named ? [...connected.addresses.slice(0, 1), withoutPeerId(named.trim())] : earlier
+    // Ignore a bootstrap address that an unknown peer merely reports, or any stranger could pose as a chosen hub.
+    const own = connected.addresses.filter((one) => one === connected.remote || known || !this.#bootstrap.includes(one))
+    const hub = { peer, origin, addresses: [...new Set([...given, ...own])] }
+    const hasRoom = named || known || this.wanted().length < limits.hubsMax
+    const isNew = hub.addresses.length > 0 && JSON.stringify(hub) !== JSON.stringify(known)
+    if (!hasRoom || !isNew || !this.#list.isWanted(hub, this.#bootstrap)) return
+    await this.#list.put([hub])
+    this.#apply()
+  }
+
+  /** Stops dialing addresses that were removed from the setting. Added ones are dialed only after a restart. */
+  retain(bootstrap: readonly string[]): void {
+    const listed = bootstrapAddresses({ network: 'open', bootstrap })
+    this.#bootstrap = this.#bootstrap.filter((address) => listed.includes(address))
+    this.#apply()
+  }
+
+  [Symbol.dispose](): void {
+    this.#listeners.dispose()
+  }
+
+  #apply(): void {
+    const { host, members, log } = this.#deps
+    if (this.#listeners.disposed) return
+    const forgotten = this.#list.all().filter(({ peer, origin }) => origin !== 'removed' && members.isForgotten(peer))
+    this.#list.remove(forgotten).catch((error: unknown) => log.debug(`a hub was not removed: ${sentenceOf(error)}`))
+    const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(address.split('/p2p/').at(-1) as PeerId))
+    host.stayConnected([...bootstrap, ...this.wanted()])
+  }
+}
