@@ -1,12 +1,12 @@
-// Who may read from a gateway. In an open network everybody: its content is public. In a private one only this machine, and no
-// web page but the gateway's own: a site that a browser shows here must not learn what this cluster has, neither by reading it
-// nor by showing it, and a name that a stranger's DNS points at this machine is no name of the gateway. Pure.
+// Access control for the gateway. Content of an open network is public. A private network serves only this machine, and
+// no web page but the gateway's own: another site must not learn what the cluster stores by fetching or embedding it.
+// Host names other than loopback are refused, which prevents DNS rebinding. Pure.
 import type { Kind } from './request.ts'
 
-export interface Asker {
-  /** The other end of the connection. */
+export interface Requester {
+  /** The remote IP address of the connection. */
   address: string
-  /** The host that was asked for, whatever a proxy says. */
+  /** The requested host. In a private network, X-Forwarded-Host is ignored. */
   host: string
   headers: Record<string, string | string[] | undefined>
   hasToken: boolean
@@ -14,7 +14,7 @@ export interface Asker {
 
 export interface Listener {
   network: 'private' | 'open'
-  /** Where it listens. */
+  /** The address on which the gateway listens. */
   host: string
 }
 
@@ -26,16 +26,16 @@ export interface Refusal {
 const loopbackAddress = /^(127\.|::1$|::ffff:127\.)/
 const loopbackListener = /^(127\.[\d.]+|\[?::1\]?|localhost)$/
 const loopbackHost = /^(127\.0\.0\.1|([a-z0-9.-]+\.ip[fn]s\.)?localhost|\[::1\])(:\d+)?$/i
-/** What web servers add that ask for somebody else. */
+/** Headers that reverse proxies add. */
 const forwarding = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
 
-/** True where this machine, at least, may read by CID; elsewhere there are only links. */
+/** Whether the gateway serves content by CID, at least to this machine. Otherwise it serves only links. */
 export function showsContent({ network, host }: Pick<Listener, 'network' | 'host'>): boolean {
   return network === 'open' || loopbackListener.test(host)
 }
 
-/** Undefined: it may. */
-export function refusalOf(asker: Asker, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
+/** Returns why the request is refused, or undefined if it is allowed. */
+export function refusalOf(asker: Requester, { network, host: listener }: Listener, kind: Kind): Refusal | undefined {
   if (network === 'open') return undefined
   const { address, host, headers, hasToken } = asker
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
@@ -52,8 +52,11 @@ export function refusalOf(asker: Asker, { network, host: listener }: Listener, k
   return undefined
 }
 
-/** Following a link is no reading by the page that has it. A sandboxed page of ours has no origin, but tells where it is from. */
-function isForeignPage(headers: Asker['headers'], host: string): boolean {
+/**
+ * Whether another site made the request. Top-level navigation is allowed, because the linking page cannot read the
+ * result. Our sandboxed pages have an opaque origin, and are recognized by their Referer.
+ */
+function isForeignPage(headers: Requester['headers'], host: string): boolean {
   const own = `http://${host}`
   if (headers.origin !== undefined && headers.origin !== own) return true
   const site = headers['sec-fetch-site']

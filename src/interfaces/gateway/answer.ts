@@ -1,5 +1,5 @@
-// What a request leads to: who asks and whether they may, at which host and for which content, and then the content itself, another
-// place, or a sentence that says why there is neither.
+// Handles a gateway request for content: parses its host and path, checks access, and replies with the content, a
+// redirect or an error message.
 import type { IncomingMessage } from 'node:http'
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
@@ -8,18 +8,19 @@ import { lazy } from '../../base/lazy.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
-import { hasToken } from '../http/listen.ts'
-import { isHere as isThisMachine } from '../http/request-rate.ts'
 import type { Reading } from '../../peer/operations/reading.ts'
 import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
+import { hasToken } from '../http/listen.ts'
+import { isLoopbackClient as isThisMachine } from '../http/request-rate.ts'
 import { type Listener, refusalOf } from './access.ts'
-import { type Asked, askedOf, mediaTypes } from './request.ts'
-import { type Address, originOf, ownPlace, placeOfUri, usualName } from './origins.ts'
+import { gatewayTimes } from './limits.ts'
+import { type Address, canonicalIpnsName, originOf, subdomainRedirectOf, uriRedirectOf } from './origins.ts'
 import { escaped, pageHead, pagePolicy } from './page.ts'
+import type { PathCache } from './path-cache.ts'
 import { headersOf, Refused, type Reply, unstored } from './reply.ts'
-import type { Ways } from './path-cache.ts'
+import { type ContentRequest, mediaTypes, parseContentRequest } from './request.ts'
 
-/** Brings in the media type database, which a peer whose gateway is idle does not need. */
+/** Loaded on first use, because it imports the media type database, which an idle gateway does not need. */
 const contentReplies = lazy(() => import('./content.ts'))
 
 export interface AnswerDeps {
@@ -28,28 +29,32 @@ export interface AnswerDeps {
   clock: Pick<Clock, 'nowMs'>
 }
 
-/** What is remembered from one request to the next. */
-export interface Remembered {
-  ways: Ways
+/** Caches that all requests share. */
+export interface GatewayCaches {
+  ways: PathCache
 }
 
 export interface AnswerOptions extends Listener {
-  /** Opens names in a private network. */
+  /** The API token. A private network requires it for `/ipns/` and `/name/` paths. */
   token: string
 }
 
-export interface Asking {
+export interface PendingRequest {
   request: IncomingMessage
   signal: AbortSignal
   send(reply: Reply): Promise<void>
 }
 
 /** Throws Refused, and whatever reading throws. */
-export async function answer(deps: AnswerDeps & Remembered, options: AnswerOptions, asking: Asking): Promise<void> {
+export async function answer(
+  deps: AnswerDeps & GatewayCaches,
+  options: AnswerOptions,
+  asking: PendingRequest,
+): Promise<void> {
   const { request, send } = asking
   const { headers } = request
   const address = addressOf(request, options)
-  const asked = askedOf(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
+  const asked = parseContentRequest(address.url, headers.accept, originOf(address.host, deps.reading.dnslinks))
   const asker = {
     address: request.socket.remoteAddress ?? '',
     host: address.host,
@@ -66,12 +71,12 @@ export async function answer(deps: AnswerDeps & Remembered, options: AnswerOptio
       throw new Refused(400, `invalid path "${asked.path.slice(0, pathShown)}": ${sentenceOf(error)}`)
     }
   }
-  const location = placeOfUri(address.url)
+  const location = uriRedirectOf(address.url)
   if (location) return await send({ status: 301, headers: { location } })
   throw new Refused(404, 'this is a gateway: /ipfs/CID shows content, and /ipns/NAME what a name points at')
 }
 
-/** What was asked for, also by way of a proxy: one on this machine may say which host it stands for. */
+/** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
 function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: Listener): Address {
   const [, whole, below] = /^http:\/\/([^/?]+)(.*)$/s.exec(url) ?? []
   const isTrusted = network === 'open' && isThisMachine(socket.remoteAddress ?? '')
@@ -84,18 +89,18 @@ function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: 
 }
 
 async function serve(
-  { reading, routing, clock, ways }: AnswerDeps & Remembered,
+  { reading, routing, clock, ways }: AnswerDeps & GatewayCaches,
   { network, token }: AnswerOptions,
-  asked: Asked,
+  asked: ContentRequest,
   address: Address,
-  { request, signal, send }: Asking,
+  { request, signal, send }: PendingRequest,
 ): Promise<void> {
   const { kind, names, format } = asked
   const isPublic = network === 'open'
-  const place = ownPlace(asked, address)
+  const place = subdomainRedirectOf(asked, address)
   if (place) return await send(movedTo(place))
   if (kind === 'ipns') {
-    const usual = usualName(names[0]!)
+    const usual = canonicalIpnsName(names[0]!)
     if (usual !== names[0] && !asked.origin) {
       const location = address.url.replace(/^\/ipns\/[^/?]*/, `/ipns/${usual}`)
       return await send({ status: 302, headers: { location } })
@@ -106,7 +111,7 @@ async function serve(
   const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !hasToken(request, token)
-  const options = { signal, patienceMs: times.gatewayPatienceMs, isAnonymous }
+  const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous }
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
     const isHere = (cid: CID) => reading.isHere(cid)
     const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
@@ -116,7 +121,7 @@ async function serve(
   })
 }
 
-/** Programs that do not follow by themselves show what is in it. */
+/** A redirect. Its body explains it to users of programs that do not follow redirects. */
 function movedTo(location: string): Reply {
   const headers = { location, vary: 'Accept', 'content-type': 'text/plain; charset=utf-8' }
   return { status: 301, headers, body: `this is at ${location} ('curl -L' goes there)\n` }
@@ -124,7 +129,7 @@ function movedTo(location: string): Reply {
 
 async function recordReply(
   routing: AnswerDeps['routing'],
-  asked: Asked,
+  asked: ContentRequest,
   isPublic: boolean,
   signal: AbortSignal,
 ): Promise<Reply> {
@@ -140,8 +145,8 @@ async function recordReply(
   return { status: 200, headers: { ...headers, 'content-length': record.bytes.byteLength }, body: record.bytes }
 }
 
-/** Why there is no content, for a person who looks as a page. */
-export function sentenceFor(error: unknown, accept = ''): Pick<Reply, 'status' | 'headers'> & { text: string } {
+/** Formats an error as an HTML page for browsers, and as plain text for other clients. */
+export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status' | 'headers'> & { text: string } {
   const [status, why] =
     error instanceof Refused ? [error.status, error.message] : [statusOf(error), describeError(error).message]
   const isPage = /\btext\/html\b/i.test(accept)
@@ -159,7 +164,7 @@ export function sentenceFor(error: unknown, accept = ''): Pick<Reply, 'status' |
   }
 }
 
-/** Characters of a path that a sentence has room for. */
+/** An error message quotes at most this many characters of a path. */
 const pathShown = 200
 
 const titles: Record<number, string> = {
@@ -171,7 +176,7 @@ const titles: Record<number, string> = {
   504: 'This takes too long',
 }
 
-/** A name that nobody can resolve is a failure of those who were asked, and no statement that there is nothing. */
+/** An IPNS name that cannot be resolved gives 502, not 404: the lookup failed, but the name may exist. */
 function statusOf(error: unknown): number {
   return codeOf(error)?.startsWith('IPNS_') ? 502 : describeError(error).http
 }

@@ -1,30 +1,30 @@
-// Part of a DAG as a CAR, for readers who check every block themselves: the blocks that prove the path, and as much of what is at its
-// end as they ask for. Format: https://specs.ipfs.tech/http-gateways/trustless-gateway/
+// Serves part of a DAG as a CAR, for clients that verify every block: the blocks that prove the path, then the
+// requested part of its target. Format: https://specs.ipfs.tech/http-gateways/trustless-gateway/
 import { createHash } from 'node:crypto'
 import type { Abortable } from '../../base/abort.ts'
-import type { Block } from '../../core/block.ts'
-import type { BlockReader } from '../../core/ports.ts'
 import { carOf } from '../../content/files/read/car.ts'
 import { Seen, walkDag, walkDagWithRepeats } from '../../content/files/read/dag.ts'
 import { shardsIn } from '../../content/files/read/list.ts'
 import { fileBlocks } from '../../content/files/read/read.ts'
 import type { Resolved } from '../../content/files/read/resolve.ts'
+import type { Block } from '../../core/block.ts'
+import type { BlockReader } from '../../core/ports.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { entityBytes } from '../http/ranges.ts'
-import { type Asked, mediaTypes } from './request.ts'
-import type { Shown } from './reply.ts'
+import type { Representation } from './reply.ts'
+import { type ContentRequest, mediaTypes } from './request.ts'
 
 const scopes = ['all', 'entity', 'block'] as const
 
 interface Wanted {
   scope: (typeof scopes)[number]
-  /** Of a file. */
+  /** The requested byte range of a file (`entity-bytes`). */
   bytes: string | undefined
   repeats: boolean
 }
 
 /** Throws REQUEST_INVALID. */
-export function wantedOf({ query, parameters }: Asked): Wanted {
+export function carOptionsOf({ query, parameters }: ContentRequest): Wanted {
   const bytes = query.get('entity-bytes') ?? undefined
   const scope = oneOf('dag-scope', query.get('dag-scope') ?? (bytes === undefined ? 'all' : 'entity'), scopes)
   oneOf('car-version', query.get('car-version') ?? parameters.get('version') ?? '1', ['1'])
@@ -39,19 +39,19 @@ function oneOf<T extends string>(what: string, given: string, allowed: readonly 
   throw new NodeError('REQUEST_INVALID', `${what} can be ${allowed.join(' or ')}, and not '${given.slice(0, 40)}'`)
 }
 
-export function carShown(asked: Asked, { cid }: Resolved, wanted: Wanted): Shown {
-  const said = createHash('sha256')
+export function carRepresentation(asked: ContentRequest, { cid }: Resolved, wanted: Wanted): Representation {
+  const digest = createHash('sha256')
     .update(JSON.stringify([asked.path, wanted]))
     .digest('hex')
   return {
-    etag: `W/"${cid}.car.${said.slice(0, 16)}"`,
+    etag: `W/"${cid}.car.${digest.slice(0, 16)}"`,
     type: `${mediaTypes.car}; version=1; order=dfs; dups=${wanted.repeats ? 'y' : 'n'}`,
     filename: asked.filename ?? `${cid}.car`,
     disposition: 'attachment',
   }
 }
 
-/** `passed` are the blocks through which the path led, in order, that of its end last. */
+/** `passed` holds the blocks that were read to resolve the path, in order, ending with the target's block. */
 export function carBody(
   reader: BlockReader,
   resolved: Resolved,

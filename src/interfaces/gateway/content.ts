@@ -1,40 +1,49 @@
-// What the gateway gives for a path: a file or a part of it, the page of a folder, data, or the blocks themselves. Everything is read as
-// the reader takes it, and only what is needed for it.
+// Builds the gateway's reply for a path: a file or a range of it, a directory listing, JSON or CBOR data, or raw
+// blocks. Only the necessary blocks are read, at the pace of the client.
 import { codeOf } from '../../base/errors.ts'
-import { type Block, codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import type { BlockReader } from '../../core/ports.ts'
-import type { Ref } from '../../core/ref.ts'
 import { contentOf, linksIn } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { type Resolved, resolvePath } from '../../content/files/read/resolve.ts'
 import { tarOf } from '../../content/files/read/tar.ts'
 import { zipOf } from '../../content/files/read/zip.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
+import { type Block, codecs } from '../../core/block.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import type { Ref } from '../../core/ref.ts'
 import { isActive, refineType, typeByBytes, typeByName } from '../http/media-type.ts'
-import { mediaTypes } from './request.ts'
-import { Begun } from './first-blocks.ts'
-import { carBody, carShown, wantedOf } from './car.ts'
+import { carBody, carOptionsOf, carRepresentation } from './car.ts'
 import { dataFormat, dataReply, otherFormat } from './data.ts'
+import { FirstBlocksCache } from './first-blocks.ts'
 import { folderPage, type PageEntry } from './folder-page.ts'
-import { placesOf } from './listing-urls.ts'
-import { blockReply, htmlReply, type Reader, Refused, type Reply, ranged, type Shown, unlessKnown } from './reply.ts'
+import { gatewayLimits } from './limits.ts'
+import { listingUrlsOf } from './listing-urls.ts'
+import {
+  blockReply,
+  conditionalReply,
+  htmlReply,
+  Refused,
+  type Reply,
+  type Representation,
+  type RequestContext,
+  ranged,
+} from './reply.ts'
+import { mediaTypes } from './request.ts'
 import { siteReply } from './site.ts'
 
 /** Throws Refused, and what resolving and reading throw. */
-export async function replyTo(given: Reader, ref: Ref): Promise<Reply> {
-  const reader = onlyCached(given) ? { ...given, content: hereOnly(given) } : given
+export async function replyTo(given: RequestContext, ref: Ref): Promise<Reply> {
+  const reader = onlyCached(given) ? { ...given, content: localOnlyReader(given) } : given
   const passed: Block[] = []
   try {
-    // A CAR proves the way with all its blocks.
+    // A CAR must include every block along the path as proof, so it bypasses the path cache.
     const found =
       reader.asked.format === 'car'
-        ? await resolvePath(noting(reader.content, passed), ref, { signal: reader.signal })
+        ? await resolvePath(recordingReader(reader.content, passed), ref, { signal: reader.signal })
         : await reader.ways.resolve(reader, ref)
     return await replyWith(reader, found, passed, ref.path.at(-1))
   } catch (error) {
     const { origin, format } = reader.asked
-    // Where a site is alone at its host, its author says what is shown instead.
+    // A site with its own origin can handle missing paths in its `_redirects` file.
     const isMissing = codeOf(error) === 'PATH_NOT_FOUND' && origin !== undefined && format === undefined
     const instead = isMissing && (await siteReply(reader, ref, fileAt))
     if (instead) return instead
@@ -42,27 +51,42 @@ export async function replyTo(given: Reader, ref: Ref): Promise<Reply> {
   }
 }
 
-async function replyWith(reader: Reader, found: Resolved, passed: Block[], name: string | undefined): Promise<Reply> {
+async function replyWith(
+  reader: RequestContext,
+  found: Resolved,
+  passed: Block[],
+  name: string | undefined,
+): Promise<Reply> {
   const { asked, content, signal } = reader
   const { format } = asked
   if (format === 'raw') return rawReply(reader, found)
   if (format === 'car') {
-    const wanted = wantedOf(asked)
-    return streamed(reader, found, carShown(asked, found, wanted), () =>
+    const wanted = carOptionsOf(asked)
+    return streamed(reader, found, carRepresentation(asked, found, wanted), () =>
       carBody(content, found, passed, wanted, { signal }),
     )
   }
   if (format === 'tar') {
     const whole = name ?? String(found.cid)
     const filename = asked.filename ?? `${whole}.tar`
-    const shown: Shown = { etag: `W/"${found.cid}.x-tar"`, type: mediaTypes.tar, filename, disposition: 'attachment' }
+    const shown: Representation = {
+      etag: `W/"${found.cid}.x-tar"`,
+      type: mediaTypes.tar,
+      filename,
+      disposition: 'attachment',
+    }
     return streamed(reader, found, shown, () => tarOf(content, found, whole, { signal }))
   }
   if (format === 'zip' && found.type === 'directory') {
     const whole = name ?? String(found.cid)
     const filename = asked.filename ?? `${whole}.zip`
-    const shown: Shown = { etag: `W/"${found.cid}.zip"`, type: mediaTypes.zip, filename, disposition: 'attachment' }
-    // People find in it what the file is called that they get.
+    const shown: Representation = {
+      etag: `W/"${found.cid}.zip"`,
+      type: mediaTypes.zip,
+      filename,
+      disposition: 'attachment',
+    }
+    // The top directory in the archive is named after the downloaded file.
     const top = filename.replace(/\.zip$/i, '')
     return streamed(reader, found, shown, () => zipOf(content, found, { name: top, atMs: reader.atMs, signal }))
   }
@@ -76,7 +100,7 @@ async function replyWith(reader: Reader, found: Resolved, passed: Block[], name:
 }
 
 /** Remembers every block that was read, in order. */
-function noting(content: BlockReader, passed: Block[]): BlockReader {
+function recordingReader(content: BlockReader, passed: Block[]): BlockReader {
   return {
     get: async (cid, options) => {
       const block = await content.get(cid, options)
@@ -86,11 +110,11 @@ function noting(content: BlockReader, passed: Block[]): BlockReader {
   }
 }
 
-function onlyCached({ headers }: Reader): boolean {
+function onlyCached({ headers }: RequestContext): boolean {
   return /\bonly-if-cached\b/i.test(String(headers['cache-control']))
 }
 
-function hereOnly({ content, isHere }: Reader): BlockReader {
+function localOnlyReader({ content, isHere }: RequestContext): BlockReader {
   return {
     get: (cid, options) => {
       if (isHere(cid)) return content.get(cid, options)
@@ -99,44 +123,49 @@ function hereOnly({ content, isHere }: Reader): BlockReader {
   }
 }
 
-/** What is made as it is read, so that nobody knows its size or can begin in the middle. */
-function streamed(reader: Reader, found: Resolved, shown: Shown, body: () => NonNullable<Reply['body']>): Reply {
-  return unlessKnown(reader, found, shown, (headers) => ({
+/** A reply whose body is generated while it is sent, so it has no Content-Length and supports no ranges. */
+function streamed(
+  reader: RequestContext,
+  found: Resolved,
+  shown: Representation,
+  body: () => NonNullable<Reply['body']>,
+): Reply {
+  return conditionalReply(reader, found, shown, (headers) => ({
     status: 200,
     headers: { ...headers, 'accept-ranges': 'none' },
     body: body(),
   }))
 }
 
-function rawReply(reader: Reader, found: Resolved): Reply {
+function rawReply(reader: RequestContext, found: Resolved): Reply {
   const { cid } = found
   const filename = reader.asked.filename ?? `${cid}.bin`
-  const shown: Shown = { etag: `"${cid}.raw"`, type: mediaTypes.raw, filename, disposition: 'attachment' }
+  const shown: Representation = { etag: `"${cid}.raw"`, type: mediaTypes.raw, filename, disposition: 'attachment' }
   return blockReply(reader, found, shown)
 }
 
-/** A file of the same site, in place of what is not there. */
-async function fileAt(reader: Reader, ref: Ref): Promise<Reply> {
+/** Serves the file that a `_redirects` rule substitutes for a missing path. */
+async function fileAt(reader: RequestContext, ref: Ref): Promise<Reply> {
   const found = await resolvePath(reader.content, ref, { signal: reader.signal })
   return await fileReply(reader, found, found, ref.path.at(-1) ?? '')
 }
 
-/** `found` is what the path names: the file, or the folder whose index it is. */
-async function fileReply(reader: Reader, found: Resolved, file: Resolved, name: string): Promise<Reply> {
+/** `found` is the target of the path: `file` itself, or the directory whose index.html it is. */
+async function fileReply(reader: RequestContext, found: Resolved, file: Resolved, name: string): Promise<Reply> {
   const { signal, asked } = reader
   const node = unixfsOf(file.block)
   if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a folder`)
   if (node.type === 'node')
     throw new Refused(406, `${file.cid} is data and no file: '?format=raw' gives its block, '?format=car' all of it`)
-  // What is in one block is here already.
+  // Content that fits in its root block needs no further reads.
   const whole = node.type === 'symlink' ? node.target : node.links.length === 0 ? node.data : undefined
-  const begun = new Begun(reader.content, file.block)
+  const begun = new FirstBlocksCache(reader.content, file.block)
   const type =
     node.type === 'symlink' ? 'inode/symlink' : await typeOf(reader, file, { whole, begun }, asked.filename ?? name)
   if (asked.format && !asked.isLenient && type !== mediaTypes[asked.format])
     throw otherFormat(asked, `${file.cid} is a file (${type})`)
-  return unlessKnown(reader, found, { etag: `"${found.cid}"`, type }, (headers) => {
-    // Whatever runs scripts has an origin of its own, or a page could read all others.
+  return conditionalReply(reader, found, { etag: `"${found.cid}"`, type }, (headers) => {
+    // Content that can run scripts is sandboxed unless it has its own origin. Otherwise it could read other pages.
     const policy = isActive(type) &&
       !asked.origin && { 'content-security-policy': 'sandbox allow-scripts allow-forms allow-popups' }
     const all = { ...headers, ...policy }
@@ -149,32 +178,35 @@ async function fileReply(reader: Reader, found: Resolved, file: Resolved, name: 
   })
 }
 
-/** By its name, or how it begins if that is here or about to be read. */
+/** Detects the media type from the name, or else from the first bytes if they are local or will be sent anyway. */
 async function typeOf(
-  reader: Reader,
+  reader: RequestContext,
   { cid, sizeBytes = 0 }: Resolved,
-  { whole, begun }: { whole: Uint8Array | undefined; begun: Begun },
+  { whole, begun }: { whole: Uint8Array | undefined; begun: FirstBlocksCache },
   name: string,
 ): Promise<string> {
   const { headers, signal } = reader
   const named = typeByName(name)
   if (named) return named
   if (whole)
-    return refineType(typeByBytes(whole.subarray(0, limits.mediaTypeBytes), sizeBytes <= limits.mediaTypeBytes), name)
+    return refineType(
+      typeByBytes(whole.subarray(0, gatewayLimits.mediaTypeBytes), sizeBytes <= gatewayLimits.mediaTypeBytes),
+      name,
+    )
   const isFromStart = headers.range === undefined || /^bytes=0-/.test(String(headers.range))
   const beginning: Uint8Array[] = []
   try {
-    const range = { offset: 0, length: limits.mediaTypeBytes, signal }
-    const content = isFromStart ? begun : hereOnly({ ...reader, content: begun })
+    const range = { offset: 0, length: gatewayLimits.mediaTypeBytes, signal }
+    const content = isFromStart ? begun : localOnlyReader({ ...reader, content: begun })
     for await (const bytes of readFile(content, cid, range)) beginning.push(bytes)
   } catch (error) {
     if (!(error instanceof Refused) || isFromStart) throw error
     return 'application/octet-stream'
   }
-  return refineType(typeByBytes(Buffer.concat(beginning), sizeBytes <= limits.mediaTypeBytes), name)
+  return refineType(typeByBytes(Buffer.concat(beginning), sizeBytes <= gatewayLimits.mediaTypeBytes), name)
 }
 
-async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {
+async function folderReply(reader: RequestContext, found: Resolved): Promise<Reply> {
   const { asked } = reader
   if (!asked.path.endsWith('/')) {
     const search = asked.query.size > 0 ? `?${asked.query}` : ''
@@ -184,11 +216,11 @@ async function folderReply(reader: Reader, found: Resolved): Promise<Reply> {
   }
   const index = await indexOf(reader, found)
   if (index) return await fileReply(reader, found, index, 'index.html')
-  const page = () => folderPage({ ...placesOf(asked), entries: entriesOf(reader, found.block) })
+  const page = () => folderPage({ ...listingUrlsOf(asked), entries: entriesOf(reader, found.block) })
   return htmlReply(reader, found, `"DirIndex-3_CID-${found.cid}"`, page)
 }
 
-async function indexOf({ content, signal }: Reader, { cid }: Resolved): Promise<Resolved | undefined> {
+async function indexOf({ content, signal }: RequestContext, { cid }: Resolved): Promise<Resolved | undefined> {
   try {
     const index = await resolvePath(content, { root: cid, path: ['index.html'] }, { signal })
     return index.type === 'file' ? index : undefined
@@ -198,9 +230,9 @@ async function indexOf({ content, signal }: Reader, { cid }: Resolved): Promise<
   }
 }
 
-/** What is not here is shown as its folder has it: nobody waits for a block of every entry. */
+/** Lists a directory without fetching a block per entry. Entries that are not local get the size in their link. */
 export async function* entriesOf(
-  { content, isHere, signal }: Pick<Reader, 'content' | 'isHere' | 'signal'>,
+  { content, isHere, signal }: Pick<RequestContext, 'content' | 'isHere' | 'signal'>,
   folder: Block,
 ): AsyncGenerator<PageEntry> {
   for await (const { name, cid, tsize } of linksIn(content, folder, { signal })) {

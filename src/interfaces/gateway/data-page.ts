@@ -1,11 +1,12 @@
-// The page of data that is no file: what it says, as people read JSON, with links that lead on.
-import { codecs } from '../../core/block.ts'
-import { limits } from '../../core/limits.ts'
-import { formatSize } from '../../core/units.ts'
+// Renders a JSON or CBOR block as an HTML page: its content as readable JSON, and a list of the CIDs it links to.
+
 import type { Resolved } from '../../content/files/read/resolve.ts'
 import { jsonTextOf, linksOf } from '../../content/files/unixfs/links.ts'
-import type { Origin } from './request.ts'
+import { codecs } from '../../core/block.ts'
+import { formatSize } from '../../core/units.ts'
+import { gatewayLimits } from './limits.ts'
 import { escaped, pageHead } from './page.ts'
+import type { Origin } from './request.ts'
 
 const style = `pre{background:var(--card);border-radius:.6rem;font:.85rem/1.5 ui-monospace,monospace;overflow:auto;padding:1rem}
 li{font:.85rem/1.8 ui-monospace,monospace;overflow-wrap:anywhere}`
@@ -17,7 +18,7 @@ export function dataPage(
 ): string {
   const others = origin?.site === undefined ? '' : `//${origin.site}`
   const own = `${others}/ipfs/${cid}`
-  const links = linksOf(block).slice(0, limits.dataPageLinks)
+  const links = linksOf(block).slice(0, gatewayLimits.dataPageLinks)
   const items = links.map((link) => `<li><a href="${others}/ipfs/${link}">${link}</a></li>`).join('\n')
   return `${pageHead(`Data ${cid}`, style)}<h1>Data</h1>
 <p>${cid}<br>${format}, ${formatSize(block.bytes.byteLength)} · <a href="${own}?format=${format}">Save</a> · <a href="${own}?format=raw">Save as a block</a></p>
@@ -26,6 +27,6 @@ ${textIn(block)}${links.length > 0 ? `<p>It links to</p><ul>\n${items}\n</ul>` :
 }
 
 function textIn(block: Resolved['block']): string {
-  if (block.cid.code === codecs.cbor || block.bytes.byteLength > limits.dataPageBytes) return ''
+  if (block.cid.code === codecs.cbor || block.bytes.byteLength > gatewayLimits.dataPageBytes) return ''
   return `<pre>${escaped(jsonTextOf(block))}</pre>`
 }

@@ -1,10 +1,11 @@
-// Data that is no file: blocks of JSON and CBOR, with links to other content or without. They come as they are, never turned into another
-// format, which could not be checked against the CID; people get a page of them. Format: https://specs.ipfs.tech/http-gateways/path-gateway/
-import { codecs } from '../../core/block.ts'
+// Serves JSON, CBOR, DAG-JSON and DAG-CBOR blocks. They are never converted, because the result could not be verified
+// against the CID. Browsers get an HTML page. Format: https://specs.ipfs.tech/http-gateways/path-gateway/
+
 import type { Resolved } from '../../content/files/read/resolve.ts'
-import { type Asked, type Format, mediaTypes } from './request.ts'
+import { codecs } from '../../core/block.ts'
 import { dataPage } from './data-page.ts'
-import { blockReply, htmlReply, type Reader, Refused, type Reply, type Shown } from './reply.ts'
+import { blockReply, htmlReply, Refused, type Reply, type Representation, type RequestContext } from './reply.ts'
+import { type ContentRequest, type Format, mediaTypes } from './request.ts'
 
 const formats = new Map<number, Format>([
   [codecs.json, 'json'],
@@ -13,13 +14,13 @@ const formats = new Map<number, Format>([
   [codecs.dagCbor, 'dag-cbor'],
 ])
 
-/** The format of a block; undefined if it is none of these. */
+/** The format of a block; undefined if its codec is not in `formats`. */
 export function dataFormat({ cid }: Resolved): Format | undefined {
   return formats.get(cid.code)
 }
 
 /** Throws Refused. */
-export function dataReply(reader: Reader, found: Resolved, own: Format): Reply {
+export function dataReply(reader: RequestContext, found: Resolved, own: Format): Reply {
   const { asked } = reader
   const { cid } = found
   const plain = own.replace('dag-', '') as Format
@@ -28,7 +29,7 @@ export function dataReply(reader: Reader, found: Resolved, own: Format): Reply {
     return htmlReply(reader, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, own, asked.origin))
   const format = asked.format ?? own
   if (format !== own && format !== plain) throw otherFormat(asked, `${cid} is ${own}`)
-  const shown: Shown = {
+  const shown: Representation = {
     etag: `"${cid}.${format}"`,
     type: mediaTypes[format],
     filename: asked.filename ?? `${cid}.${plain}`,
@@ -37,6 +38,6 @@ export function dataReply(reader: Reader, found: Resolved, own: Format): Reply {
   return blockReply(reader, found, shown)
 }
 
-export function otherFormat({ format }: Asked, what: string): Refused {
+export function otherFormat({ format }: ContentRequest, what: string): Refused {
   return new Refused(406, `${what}, and is not turned into ${format}; '?format=raw' gives its block`)
 }

@@ -1,11 +1,11 @@
-// The first blocks of a file, which are read to find out what it is, and needed again when it is sent. What has just come from another
-// machine would have to be on the disk before it could be read there, and the first byte would wait for that.
+// Caches the first blocks of a file, which are read to detect its media type and again to send it. Otherwise the first
+// byte of the response would wait until blocks just fetched from another machine were written to disk.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockReader } from '../../core/ports.ts'
 
-export class Begun implements BlockReader {
+export class FirstBlocksCache implements BlockReader {
   readonly #content: BlockReader
   readonly #blocks: Map<string, Block>
 
@@ -14,7 +14,7 @@ export class Begun implements BlockReader {
     this.#blocks = new Map([[String(root.cid), root]])
   }
 
-  /** Keeps what it gives. */
+  /** Reads a block and caches it. */
   async get(cid: CID, { signal }: Abortable = {}): Promise<Block> {
     const name = String(cid)
     const block = this.#blocks.get(name) ?? (await this.#content.get(cid, { signal }))
@@ -22,7 +22,7 @@ export class Begun implements BlockReader {
     return block
   }
 
-  /** Gives what was kept once more, and then keeps nothing. */
+  /** The reader for sending the file. It serves each cached block once, evicts it, and caches nothing new. */
   readonly rest: BlockReader = {
     get: (cid, options) => {
       const name = String(cid)

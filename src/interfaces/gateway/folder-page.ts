@@ -1,9 +1,9 @@
-// The page of a folder, for people: names, sizes and icons. It is sent while the folder is read, so that a folder of any size
-// takes the memory of a few entries; one that is not huge is sorted first. It has no scripts, and everything in it that others have
-// named is escaped.
-import { limits } from '../../core/limits.ts'
+// The HTML listing of a directory, with names, sizes and icons. It is streamed while the directory is read, so memory
+// is bounded; smaller directories are sorted first. The page has no scripts, and all names are escaped.
+
 import { formatSize } from '../../core/units.ts'
 import { typeByName } from '../http/media-type.ts'
+import { gatewayLimits } from './limits.ts'
 import { escaped, pageHead } from './page.ts'
 
 export interface PageEntry {
@@ -16,13 +16,13 @@ export interface PageEntry {
 
 export interface FolderPage {
   title: string
-  /** What is before the first name of the way. */
+  /** The text before the first breadcrumb, such as `/ipfs/`. */
   above: string
-  /** The CID or name, and the folders down to this one. */
+  /** The breadcrumbs: the root CID or name, then each directory down to this one. */
   way: { name: string; href: string }[]
   /** The address of this folder, without a slash at its end. */
   base: string
-  /** `href` and what belongs to it, of an entry by its own CID; without this the page has no such links. */
+  /** Returns the HTML attributes of a link to an entry's own CID. If absent, the page has no such links. */
   contentLink?: (entry: PageEntry) => string
   entries: AsyncIterable<PageEntry>
 }
@@ -55,8 +55,8 @@ export async function* folderPage({
   let lines = ''
   for await (const entry of inOrder(entries)) {
     count++
-    // A page of a hundred thousand lines is heavy enough.
-    lines += lineOf(entry, base, count > limits.folderPageSorted ? undefined : contentLink)
+    // Later rows omit the CID link, to limit the size of a page that may have a hundred thousand rows.
+    lines += lineOf(entry, base, count > gatewayLimits.folderPageSorted ? undefined : contentLink)
     if (lines.length < pieceCharacters) continue
     yield lines
     lines = ''
@@ -66,7 +66,7 @@ export async function* folderPage({
   yield `${lines}</ul><p>${total}</p></body></html>\n`
 }
 
-/** What is sent at a time. */
+/** The page is sent in chunks of about this size. */
 const pieceCharacters = 16_384
 
 function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['contentLink']): string {
@@ -80,14 +80,14 @@ function lineOf(entry: PageEntry, base: string, contentLink: FolderPage['content
   return `<li><i>${sign}</i><a href="${href}">${escaped(name)}</a>${own}<span>${size}</span></li>\n`
 }
 
-/** Folders first, then by name as people sort; what is more than can be sorted comes as it is. */
+/** Yields directories first, in natural name order. With over `folderPageSorted` entries, nothing is sorted. */
 async function* inOrder(entries: AsyncIterable<PageEntry>): AsyncGenerator<PageEntry> {
   const first: PageEntry[] = []
-  let isSorted = false
+  let isTooLargeToSort = false
   for await (const entry of entries) {
-    if (isSorted) yield entry
-    else if (first.push(entry) > limits.folderPageSorted) {
-      isSorted = true
+    if (isTooLargeToSort) yield entry
+    else if (first.push(entry) > gatewayLimits.folderPageSorted) {
+      isTooLargeToSort = true
       yield* first.splice(0)
     }
   }

@@ -1,13 +1,14 @@
-// Where the links of a folder's page lead: to the folders above it, to what is in it, and to each content by its own CID. That depends
-// on whether the folder was asked for by a path, at a host of its own, or as a site with a DNS name. Pure.
-import type { Asked } from './request.ts'
-import type { FolderPage, PageEntry } from './folder-page.ts'
+// Builds the URLs in a directory listing: to its ancestors, to its entries, and to each entry's own CID. They depend on
+// whether the request used a path, a subdomain or a DNSLink host. Pure.
 
-export function placesOf({ kind, names: asked, origin }: Asked): Omit<FolderPage, 'entries'> {
+import type { FolderPage, PageEntry } from './folder-page.ts'
+import type { ContentRequest } from './request.ts'
+
+export function listingUrlsOf({ kind, names: asked, origin }: ContentRequest): Omit<FolderPage, 'entries'> {
   const names = asked.filter((name) => name !== '')
   const encoded = names.map((name) => `/${encodeURIComponent(name.toWellFormed())}`)
   const below = encoded.slice(1).join('')
-  // A site with a DNS name shows nothing else.
+  // A DNSLink host serves only its own site, so it has no `/ipfs/` paths to link to.
   const isSite = origin !== undefined && origin.site === undefined
   const others = isSite ? `//${names[0]}` : origin ? `//${origin.site}` : ''
   const hrefOf = (depth: number) =>
@@ -23,7 +24,7 @@ export function placesOf({ kind, names: asked, origin }: Asked): Omit<FolderPage
   }
 }
 
-// Readers of other gateways look for links that are written just so, the name encoded twice.
+// Programs written for other gateways expect exactly this form of link, with the name encoded twice.
 function contentLink(others: string, { name, cid }: PageEntry): string {
   const filename = encodeURIComponent(encodeURIComponent(name.toWellFormed()))
   return `href="${others}/ipfs/${cid}?filename=${filename}"`

@@ -1,5 +1,5 @@
-// What all pages of the gateway share: how they look, on a phone as on a large screen, light or dark, and what they may do, which is
-// nothing: no scripts, nothing from elsewhere, and not inside of other pages.
+// The style sheet, HTML head and escaping that the gateway's pages share. Their Content-Security-Policy forbids
+// scripts, resources from other origins, and framing.
 
 export const pagePolicy =
   "default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -12,19 +12,19 @@ h1{font-size:1.4rem;line-height:1.25;margin:0 0 .25rem;overflow-wrap:anywhere}
 p{color:var(--soft);font-size:.85rem;margin:0 0 1rem;overflow-wrap:anywhere}
 a{color:var(--link);text-decoration:none}a:hover{text-decoration:underline}`
 
-/** Until its body; `title` is text, and `more` style of this kind of page. */
+/** The HTML up to `<body>`. `title` is escaped here, and `more` is additional CSS. */
 export function pageHead(title: string, more: string): string {
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>${escaped(title)}</title><style>${style}
 ${more}</style></head><body>`
 }
 
-/** Also shows bidirectional control characters, with which a name could pass for another. */
+/** Escapes a name for HTML. Bidirectional control characters are made visible, because they can disguise a name. */
 export function escaped(text: string): string {
   return escapedContent(text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (one) => `\\u${one.charCodeAt(0).toString(16)}`))
 }
 
-/** For the content of a file. */
+/** Escapes a file's content for HTML, leaving bidirectional control characters in effect. */
 export function escapedContent(text: string): string {
   return text.toWellFormed().replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
 }

@@ -1,11 +1,12 @@
-// The file `_redirects` of a web site: where its author sends readers who ask for what is not there. Pure.
+// Parses and applies a web site's `_redirects` file, whose rules handle requests for paths that do not exist. Pure.
 // Format: https://specs.ipfs.tech/http-gateways/web-redirects-file/
-import { limits } from '../../core/limits.ts'
-import { decodedOnce } from './request.ts'
+
+import { gatewayLimits } from './limits.ts'
 import { Refused } from './reply.ts'
+import { decodedOnce } from './request.ts'
 
 export interface Rule {
-  /** Names as they are in URLs; `:name` stands for any one, and `*` at the end for all that follow. */
+  /** URL-encoded path segments. `:name` matches any one segment, and a final `*` matches the rest. */
   from: string[]
   to: string
   status: number
@@ -37,27 +38,27 @@ export function badRedirects(why: string): Refused {
 }
 
 export interface Redirected {
-  /** Of the answer: either a place to go to, or a file of the same site to show. */
+  /** The HTTP status. If `isMoved`, `to` is a redirect target; otherwise it is a file of the same site to serve. */
   status: number
   to: string
   isMoved: boolean
 }
 
-/** The first rule counts that fits the path, which comes as it was sent. Throws Refused if it leads to a place longer than any. */
+/** Applies the first rule that matches the undecoded path. Throws Refused if the resulting target is too long. */
 export function redirected(rules: Rule[], path: string): Redirected | undefined {
   const names = namesOf(path)
   for (const { from, to, status } of rules) {
     const found = match(from, names)
     if (!found) continue
-    // A long path, put many times into a long rule, would take more memory than there is.
-    let room = limits.gatewayHeaderBytesMax
+    // Substituting a long path for many placeholders could exhaust memory.
+    let room = gatewayLimits.headerBytesMax
     const filled = to.replace(/:([a-z]\w*)/gi, (whole, name: string) => {
       const part = found.get(name) ?? whole
       room -= part.length
       if (room < 0) throw badRedirects('a rule leads to a place that is too long')
       return part
     })
-    // What a reader wrote into the path must not become the name of another host.
+    // Collapse leading slashes, or a crafted path could turn the target into `//other.host`.
     const place = to.startsWith('/') ? filled.replace(/^[/\\]+/, '/') : filled
     return { status, to: place, isMoved: moved.includes(status) }
   }

@@ -1,28 +1,28 @@
-// What an answer of the gateway is, before anybody sends it: a status, headers and content that is read as the reader takes it. And
-// the headers that all answers share: what the content is, how long it may be kept, and whether the reader has it already.
+// A gateway response as data: a status, headers, and a body that is read at the client's pace. Also builds the common
+// headers for content type and caching, and handles conditional and range requests.
 
 import type { CID } from 'multiformats/cid'
-import type { BlockReader } from '../../core/ports.ts'
 import type { Resolved } from '../../content/files/read/resolve.ts'
-import { called, isKnown } from '../http/content-headers.ts'
+import type { BlockReader } from '../../core/ports.ts'
+import { filenameParameters, matchesIfNoneMatch } from '../http/content-headers.ts'
 import { type Bytes, rangeOf } from '../http/ranges.ts'
-import type { Asked } from './request.ts'
 import { pagePolicy } from './page.ts'
-import type { Ways } from './path-cache.ts'
+import type { PathCache } from './path-cache.ts'
+import type { ContentRequest } from './request.ts'
 
-/** Who asks, and what there is to answer with. */
-export interface Reader {
-  asked: Asked
+/** A parsed request, and the services needed to build its reply. */
+export interface RequestContext {
+  asked: ContentRequest
   headers: Record<string, string | string[] | undefined>
   content: BlockReader
-  /** Finds what a path names. */
-  ways: Ways
-  /** Whether a block can be read without asking anybody. */
+  /** Resolves paths, with a cache. */
+  ways: PathCache
+  /** Whether a block is available locally. */
   isHere(cid: CID): boolean
-  /** How long the name that led here may be believed; undefined for content by CID. */
+  /** How long the response may be cached if it was requested by a mutable name; undefined for a CID. */
   freshSeconds: number | undefined
   isPublic: boolean
-  /** The present moment. */
+  /** The time of the request. */
   atMs: number
   signal: AbortSignal
 }
@@ -33,11 +33,11 @@ export interface Reply {
   status: number
   headers: Record<string, string | number>
   body?: Body
-  /** Each piece of it is good until the next one is asked for. */
+  /** Whether the body reuses its buffers, so that each chunk is valid only until the next one is requested. */
   isPassing?: boolean
 }
 
-/** Why there is no content; the message is for whoever asked. */
+/** An HTTP error whose message is sent to the client. */
 export class Refused extends Error {
   readonly status: number
 
@@ -47,21 +47,21 @@ export class Refused extends Error {
   }
 }
 
-export interface Shown {
+export interface Representation {
   etag: string
   type: string
-  /** What the copy is called that a reader keeps. */
+  /** The file name for Content-Disposition. */
   filename?: string | undefined
   disposition?: 'inline' | 'attachment'
 }
 
 const yearOfSeconds = 29_030_400
 
-/** `freshSeconds`: how long a name may be believed; content itself never changes. */
+/** `freshSeconds` is the max-age for a mutable name. Without it the response is immutable. */
 export function headersOf(
-  asked: Asked,
+  asked: ContentRequest,
   { way }: Pick<Resolved, 'way'>,
-  { etag, type, filename = asked.filename, disposition = 'inline' }: Shown,
+  { etag, type, filename = asked.filename, disposition = 'inline' }: Representation,
   { freshSeconds, isPublic }: { freshSeconds: number | undefined; isPublic: boolean },
 ): Reply['headers'] {
   const how = asked.query.get('download') === 'true' ? 'attachment' : disposition
@@ -73,32 +73,35 @@ export function headersOf(
     'cache-control': `${whose}, max-age=${fresh}`,
     'x-ipfs-path': asked.path,
     'x-ipfs-roots': way.join(','),
-    ...((filename !== undefined || how === 'attachment') && { 'content-disposition': `${how}${called(filename)}` }),
+    ...((filename !== undefined || how === 'attachment') && {
+      'content-disposition': `${how}${filenameParameters(filename)}`,
+    }),
   }
 }
 
-/** `give` is called unless the reader has the same already. */
-export function unlessKnown(
-  reader: Reader,
+/** Replies with 304 if If-None-Match has the ETag, and otherwise with the result of `give`. */
+export function conditionalReply(
+  reader: RequestContext,
   found: Pick<Resolved, 'way'>,
-  shown: Shown,
+  shown: Representation,
   give: (headers: Reply['headers']) => Reply,
 ): Reply {
   const headers = headersOf(reader.asked, found, shown, reader)
-  if (isKnown(reader.headers['if-none-match'] as string | undefined, shown.etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(reader.headers['if-none-match'] as string | undefined, shown.etag))
+    return { status: 304, headers }
   return give(headers)
 }
 
-/** For content of a private folder, which must stay out of caches on disk. */
+/** Adds `Cache-Control: no-store`, for content of a private folder, which must stay out of caches on disk. */
 export function unstored(reply: Reply): Reply {
   return { ...reply, headers: { ...reply.headers, 'cache-control': 'no-store' } }
 }
 
 /** A generated HTML page. It is never immutable, because it may look different after an update of this program. */
-export function htmlReply(reader: Reader, found: Resolved, etag: string, body: () => Body): Reply {
+export function htmlReply(reader: RequestContext, found: Resolved, etag: string, body: () => Body): Reply {
   const fresh = reader.freshSeconds ?? '604800, stale-while-revalidate=2678400'
   const caching = `${reader.isPublic ? 'public' : 'private'}, max-age=${fresh}`
-  return unlessKnown(reader, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
+  return conditionalReply(reader, found, { etag, type: 'text/html; charset=utf-8' }, (headers) => ({
     status: 200,
     headers: { ...headers, 'cache-control': caching, 'content-security-policy': pagePolicy },
     body: body(),
@@ -106,9 +109,9 @@ export function htmlReply(reader: Reader, found: Resolved, etag: string, body: (
 }
 
 /** The bytes of the block that was found, or the requested range of them. */
-export function blockReply(reader: Reader, found: Resolved, shown: Shown): Reply {
+export function blockReply(reader: RequestContext, found: Resolved, shown: Representation): Reply {
   const { bytes } = found.block
-  return unlessKnown(reader, found, shown, (headers) =>
+  return conditionalReply(reader, found, shown, (headers) =>
     ranged(reader.headers, headers, bytes.byteLength, ({ offset, length }) => bytes.subarray(offset, offset + length)),
   )
 }

@@ -1,37 +1,37 @@
-// What a request asks for: which content, by which path, and in which form. Pure. The path comes as it was sent, and each name
-// in it is decoded once and by itself, so that nothing encoded in a name becomes a part of the path.
+// Parses a gateway request into a content path and a response format. The path is split first and each segment is then
+// decoded once, so an encoded slash can never act as a separator. Pure.
 // Format: https://specs.ipfs.tech/http-gateways/path-gateway/
 import { NodeError } from '../../peer/home/errors.ts'
 
 export type Kind = 'ipfs' | 'ipns' | 'name'
 export type Format = keyof typeof mediaTypes
 
-/** A host that stands for one content. */
+/** A host name that serves a single root: a subdomain such as `CID.ipfs.localhost`, or a DNSLink site. */
 export interface Origin {
   /** `/ipfs/CID` */
   path: string
-  /** `localhost:8101`, where all contents have paths; undefined for a site with a DNS name of its own. */
+  /** The host of the path gateway, such as `localhost:8101`; undefined for a DNSLink site. */
   site: string | undefined
 }
 
-export interface Asked {
+export interface ContentRequest {
   kind: Kind
   /** What comes after `/ipfs/`: the CID or name and the names below it. */
   names: string[]
-  /** As it was sent, without the query; with what the host says of it. */
+  /** The undecoded path without the query, prefixed with `origin.path` if there is an origin. */
   path: string
   query: URLSearchParams
-  /** What a reader's copy shall be called. */
+  /** The file name for a download, from `?filename=`. */
   filename: string | undefined
-  /** The host that it was asked at, if that is an origin of its own for the content. */
+  /** Set if the requested host name itself identifies the content. */
   origin: Origin | undefined
-  /** Undefined: the content as a browser shows it. */
+  /** Undefined for the default response: the file itself, or an HTML page. */
   format: Format | undefined
-  /** Whether it may come in another format too: many programs say that they like JSON, whatever they read. */
+  /** Whether another format is acceptable too. Many clients send `Accept: application/json` with every request. */
   isLenient: boolean
   /** Parameters of the media type that was asked for. */
   parameters: Map<string, string>
-  /** Whether it is a person who looks. */
+  /** Whether the client accepts HTML and named no format, as a browser does. */
   forPeople: boolean
 }
 
@@ -49,8 +49,8 @@ export const mediaTypes = {
 
 const formats = Object.keys(mediaTypes) as Format[]
 
-/** Throws REQUEST_INVALID; undefined for what is no path of content. */
-export function askedOf(url: string, accept = '', origin?: Origin): Asked | undefined {
+/** Undefined unless the path is below `/ipfs/`, `/ipns/` or `/name/`. Throws REQUEST_INVALID. */
+export function parseContentRequest(url: string, accept = '', origin?: Origin): ContentRequest | undefined {
   const [below = '', ...search] = url.split('?')
   const path = `${origin?.path ?? ''}${below}`
   const [, kind, rest] = /^\/(ipfs|ipns|name)\/(.+)$/s.exec(path) ?? []
@@ -71,7 +71,7 @@ function decodedName(name: string): string {
   return decoded
 }
 
-/** Pages of gateways encode this name twice, ours too. */
+/** Decodes a second time, because directory listings of IPFS gateways, including ours, encode the name twice. */
 function filenameIn(query: URLSearchParams): string | undefined {
   const name = query.get('filename') ?? undefined
   return name === undefined ? undefined : (decodedOnce(name) ?? name)
@@ -87,8 +87,8 @@ export function decodedOnce(text: string): string | undefined {
 
 const noFormat = { format: undefined, isLenient: false, parameters: new Map<string, string>() }
 
-/** The query goes before the header. */
-function formatOf(wanted: string | null, accept: string): Pick<Asked, 'format' | 'isLenient' | 'parameters'> {
+/** `?format=` takes precedence over the Accept header. */
+function formatOf(wanted: string | null, accept: string): Pick<ContentRequest, 'format' | 'isLenient' | 'parameters'> {
   if (wanted === null && !/application\//i.test(accept)) return noFormat
   const accepted = accept.split(',').map((range) => range.split(';').map((part) => part.trim()))
   const isFormat = (type: string | undefined, format: Format) => type?.toLowerCase() === mediaTypes[format]

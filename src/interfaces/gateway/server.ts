@@ -1,29 +1,29 @@
-// The gateway: content for browsers, curl and every IPFS program, read-only, on a port of its own. It gives what `src/interfaces/gateway/answer.ts` finds
-// for a path, as fast as the reader takes it. Everything has a limit: connections, requests for each client, their headers, and time
-// until the first byte; nothing is read ahead of a slow reader, and the work ends when the reader leaves.
+// The gateway's HTTP server, which serves content read-only to browsers, curl and IPFS clients on its own port, and
+// also serves links. It limits connections, requests per client, header size and the time to the first byte. Replies
+// from answer.ts are streamed with backpressure, and work stops when the client disconnects.
 
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
-import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
-import { listen } from '../http/listen.ts'
-import { abortOnDisconnect, drained, taken } from '../http/replies.ts'
-import { shareConnections, UnderWay } from '../http/request-rate.ts'
 import type { Listen, Listening } from '../../peer/links/home-listener.ts'
+import { listen } from '../http/listen.ts'
+import { abortOnDisconnect, drained, writeAndFlush } from '../http/replies.ts'
+import { ConcurrencyLimiter, shareConnections } from '../http/request-rate.ts'
 import { showsContent } from './access.ts'
-import { type AnswerDeps, type AnswerOptions, answer, type Remembered, sentenceFor } from './answer.ts'
+import { type AnswerDeps, type AnswerOptions, answer, errorReplyFor, type GatewayCaches } from './answer.ts'
+import { gatewayLimits, gatewayTimes } from './limits.ts'
 import type { LinkPages, LinkPagesDeps } from './links/serve.ts'
+import { PathCache } from './path-cache.ts'
 import { Refused, type Reply } from './reply.ts'
-import { Ways } from './path-cache.ts'
 
 export interface Gateway extends AsyncDisposable {
   /** `http://127.0.0.1:8101` */
   readonly address: string
-  /** False: it shows links only. */
+  /** Whether content is served by CID. If false, only links are served. */
   readonly showsContent: boolean
-  /** Answers a request that another listener has taken, with links and nothing else. */
+  /** Handles a request that another listener accepted. Serves only links. */
   answerLink(request: IncomingMessage, response: ServerResponse): void
   /** Opens a listener that serves only links. */
   listenAtHome: Listen
@@ -37,10 +37,10 @@ export interface GatewayOptions extends AnswerOptions {
   port: number
 }
 
-/** Browsers shall not guess what is active content. */
+/** Stops browsers from sniffing, which could make them treat a file as active content. */
 const always = { 'x-content-type-options': 'nosniff' }
 
-/** What web pages elsewhere may do with an open network's gateway. */
+/** The CORS headers of a gateway in an open network. */
 const shared = {
   ...always,
   'access-control-allow-origin': '*',
@@ -54,9 +54,12 @@ const shared = {
 export async function openGateway(deps: GatewayDeps, options: GatewayOptions): Promise<Gateway> {
   const { host, port, network } = options
   const server = limitedServer(network === 'open' ? shared : always)
-  const underWay = new UnderWay({ perClient: limits.gatewayRequestsPerClient, total: limits.gatewayRequestsMax })
+  const underWay = new ConcurrencyLimiter({
+    perClient: gatewayLimits.requestsPerClient,
+    total: gatewayLimits.requestsMax,
+  })
   const pages = lazy(async () => new (await import('./links/serve.ts')).LinkPages(deps))
-  const all = { ...deps, pages, ways: new Ways() }
+  const all = { ...deps, pages, ways: new PathCache() }
   const serve = (request: IncomingMessage, response: ServerResponse) => {
     const liftLimit = limitBody(deps.clock, request, response)
     const end = admit(underWay, request, response)
@@ -96,15 +99,15 @@ function listenAtHome(
 
 function limitedServer(common: Record<string, string>): Server {
   const server = createServer({
-    ServerResponse: answerWith(common),
-    maxHeaderSize: limits.gatewayHeaderBytesMax,
+    ServerResponse: responseClassWith(common),
+    maxHeaderSize: gatewayLimits.headerBytesMax,
     headersTimeout: times.routingIdleMs,
-    // An upload takes as long as it takes; `limitBody` ends all other slow requests.
+    // Uploads have no time limit; `limitBody` ends all other slow requests.
     requestTimeout: 0,
     keepAliveTimeout: times.routingIdleMs,
   })
-  server.timeout = times.gatewayIdleMs
-  server.maxConnections = limits.gatewayConnectionsMax
+  server.timeout = gatewayTimes.idleMs
+  server.maxConnections = gatewayLimits.gatewayConnectionsMax
   shareConnections(server)
   return server
 }
@@ -115,8 +118,8 @@ async function listenOn(server: Server, where: Parameters<typeof listen>[1]): Pr
   return { address: `http://${where.host}:${port}`, [Symbol.asyncDispose]: close }
 }
 
-/** Answers that have some headers whoever writes them. To set those before all others takes Node much longer. */
-function answerWith(common: Record<string, string>): typeof ServerResponse {
+/** A response class that adds `common` in `writeHead`. Calling `setHeader` beforehand is much slower in Node.js. */
+function responseClassWith(common: Record<string, string>): typeof ServerResponse {
   return class<Request extends IncomingMessage> extends ServerResponse<Request> {
     override writeHead(status: number, headers?: unknown): this {
       return super.writeHead(status, { ...common, ...(headers as Reply['headers']) })
@@ -152,7 +155,7 @@ function limitBody(clock: Clock, request: IncomingMessage, response: ServerRespo
   }
   request.once('close', end)
   socket.once('close', end)
-  // A client that is still sending may not read a refusal before the rest has been taken.
+  // Drain the body: some clients read a refusal only after they have finished sending.
   response.once('finish', () => request.resume())
   limit()
   return () => {
@@ -161,10 +164,14 @@ function limitBody(clock: Clock, request: IncomingMessage, response: ServerRespo
   }
 }
 
-/** Counts a request, and gives what to call at its end; undefined if it has been answered. */
-function admit(underWay: UnderWay, request: IncomingMessage, response: ServerResponse): (() => void) | undefined {
+/** Counts a request against the limits and returns its release function, or answers it here and returns undefined. */
+function admit(
+  underWay: ConcurrencyLimiter,
+  request: IncomingMessage,
+  response: ServerResponse,
+): (() => void) | undefined {
   const isForm = (request.method === 'POST' || request.method === 'PUT') && isLink(request.url ?? '')
-  // What else is sent to a gateway is of no use to it.
+  // Only a POST or PUT to a link needs its body.
   if (!isForm) request.resume()
   if (request.method === 'OPTIONS') {
     response.writeHead(204).end()
@@ -181,7 +188,7 @@ function admit(underWay: UnderWay, request: IncomingMessage, response: ServerRes
   return end
 }
 
-/** Browsers that use a gateway as a proxy may ask for a tunnel to a host. It leads nowhere but to this gateway. */
+/** Accepts CONNECT from browsers that use the gateway as a proxy. Every tunnel leads back to this server. */
 function answerTunnels(server: Server): void {
   server.on('connect', (_request, socket, head) => {
     socket.write('HTTP/1.1 200 Connection Established\r\n\r\n')
@@ -191,16 +198,16 @@ function answerTunnels(server: Server): void {
 }
 
 async function respond(
-  deps: GatewayDeps & Remembered & { pages: () => Promise<LinkPages>; liftLimit: () => void },
+  deps: GatewayDeps & GatewayCaches & { pages: () => Promise<LinkPages>; liftLimit: () => void },
   options: GatewayOptions,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const gone = abortOnDisconnect(response, 'the reader went away')
-  const late = () => new BaseError('TIMED_OUT', `this was not found within ${times.gatewayMs / 1000} seconds`)
-  const begun = deps.clock.timer(times.gatewayMs, () => gone.abort(late()))
+  const late = () => new BaseError('TIMED_OUT', `this was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
+  const begun = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
   const isHead = request.method === 'HEAD'
-  const send = (reply: Reply) => give(response, reply, { isHead, signal: gone.signal, begun })
+  const send = (reply: Reply) => sendReply(response, reply, { isHead, signal: gone.signal, begun })
   try {
     const { method = '', url = '', headers, socket } = request
     if (!isLink(url)) return await answer(deps, options, { request, signal: gone.signal, send })
@@ -218,7 +225,7 @@ async function respond(
   } catch (error) {
     if (response.headersSent || response.destroyed) response.destroy()
     else {
-      const { status, headers, text } = sentenceFor(
+      const { status, headers, text } = errorReplyFor(
         gone.signal.aborted ? gone.signal.reason : error,
         request.headers.accept,
       )
@@ -229,18 +236,18 @@ async function respond(
   }
 }
 
-/** What somebody has written into a page of a link. Throws Refused. */
+/** Reads the URL-encoded password form of a link. Throws Refused if it is too large. */
 async function formIn(request: IncomingMessage): Promise<URLSearchParams> {
   let text = ''
   for await (const piece of request.setEncoding('latin1')) {
     text += piece
-    if (text.length > limits.linkFormBytesMax) throw new Refused(413, 'this form has more than a password')
+    if (text.length > gatewayLimits.linkFormBytesMax) throw new Refused(413, 'this form has more than a password')
   }
   return new URLSearchParams(text)
 }
 
-/** Sends it as the reader takes it. Headers go when the first bytes are here, so that the status says whether there are any. */
-async function give(
+/** Sends a reply with backpressure. Headers wait for the first chunk, so an early failure gets an error status. */
+async function sendReply(
   response: ServerResponse,
   { status, headers, body, isPassing = false }: Reply,
   { isHead, signal, begun }: { isHead: boolean; signal: AbortSignal; begun: () => void },
@@ -255,7 +262,7 @@ async function give(
     begun()
     response.writeHead(status, headers)
     while (!next.done) {
-      if (isPassing) await taken(response, next.value, signal)
+      if (isPassing) await writeAndFlush(response, next.value, signal)
       else if (!response.write(next.value)) await drained(response, signal)
       signal.throwIfAborted()
       next = await pieces.next()

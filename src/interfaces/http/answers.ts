@@ -1,20 +1,19 @@
-// Runs the operations that requests ask for, and gives what they give: a document, lines with progress and results, or
-// content. The status says how it went, as long as nothing has been sent; after that a failure is the last line, a trailer for
-// a reader that takes them, or a connection that breaks: never a short answer that looks whole.
+// Runs API operations and sends their results as JSON, as NDJSON with progress, or as bytes. A failure before the first
+// byte sets the HTTP status. A later one becomes the last line, a trailer if the client accepts trailers, or a broken
+// connection, so a truncated response never looks complete.
 
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { Named, Operation } from '../../api/operation.ts'
+import type { NamedOperation, Operation } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
 import { object, type Schema } from '../../api/schema.ts'
 import { systemClock } from '../../base/clock.ts'
-import { limits } from '../../core/limits.ts'
 import type { Progress } from '../../core/progress.ts'
-import { times } from '../../core/times.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
 import { faultOf } from '../../peer/http-client/check.ts'
 import type { Route } from './legacy.ts'
+import { httpLimits, httpTimes } from './limits.ts'
 import { abortOnDisconnect, accepts, drained, dropBody } from './replies.ts'
 import { readQuantities } from './typed-arguments.ts'
 
@@ -28,7 +27,7 @@ interface Context {
 
 type Run = (context: Context) => Promise<unknown> | AsyncIterable<unknown>
 
-interface Asked {
+interface OperationCall {
   request: FastifyRequest
   reply: FastifyReply
   signal: AbortSignal
@@ -37,7 +36,7 @@ interface Asked {
 
 const octets = 'application/octet-stream'
 
-/** The arguments of an operation; `except` one that comes as the bytes of the request. */
+/** The schema of an operation's arguments. `except` omits the argument that is sent as the request body. */
 export function argumentsOf(
   { positional, options }: Operation,
   { except }: { except?: string | undefined } = {},
@@ -46,7 +45,7 @@ export function argumentsOf(
   return object(Object.fromEntries(Object.entries(fields).filter(([name]) => name !== except)))
 }
 
-/** One route for all: Fastify compiles a function for each. */
+/** All operations share one route, because Fastify compiles a function for every route. */
 export function serveOperations(
   app: FastifyInstance,
   peerFor: (request: FastifyRequest) => Peer,
@@ -66,18 +65,18 @@ export function serveOperations(
       const args = read(request, warn)
       if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
       const run: Run = (context) => perform(peerFor(request), named, args, context)
-      const give = named.isLegacyStream ? giveLinesAtOnce : giving(operation, request)
+      const give = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
       await give({ request, reply, signal: gone.signal, run })
     } finally {
-      // Whoever is still sending would wait for ever for somebody to read it.
+      // Otherwise a client that is still sending its body would block forever.
       dropBody(request.raw)
     }
     return reply
   })
 }
 
-/** Calls the method that an operation is: positional arguments come before its options. */
-function perform(peer: Peer, { name, operation }: Named, args: Args, context: Context): ReturnType<Run> {
+/** Calls the peer method that implements an operation, with the positional arguments and then the options. */
+function perform(peer: Peer, { name, operation }: NamedOperation, args: Args, context: Context): ReturnType<Run> {
   const owner = name.slice(0, -1).reduce<Args>((inner, key) => inner[key] as Args, peer as unknown as Args)
   const positional = Object.keys(operation.positional.fields)
   const options = Object.entries(args).filter(([key]) => !positional.includes(key))
@@ -85,7 +84,10 @@ function perform(peer: Peer, { name, operation }: Named, args: Args, context: Co
   return (owner as Record<string, (...given: unknown[]) => ReturnType<Run>>)[name.at(-1)!]!(...given)
 }
 
-/** Reads and checks the arguments: a JSON body or, beside a body of bytes, the query. They throw REQUEST_INVALID. */
+/**
+ * Returns a function that reads arguments from a JSON body, or from the query if the body is binary. That function
+ * throws REQUEST_INVALID.
+ */
 function argumentReader(operation: Operation): (request: FastifyRequest, warn: Warn) => Args {
   const { body } = operation
   const whole = argumentsOf(operation)
@@ -97,7 +99,7 @@ function argumentReader(operation: Operation): (request: FastifyRequest, warn: W
       throw new NodeError('REQUEST_INVALID', `'${operation.path}' takes its arguments as JSON, and no content`)
     const query = Object.entries(request.query as Args)
     const args = Object.fromEntries(query.map(([name, value]) => [name, fromText(value, properties[name])]))
-    // One that refuses the content must not close the connection that it answers on.
+    // An operation that stops reading the body must not close the connection, which still has to carry the error.
     return { ...checked(beside, args, warn), [body]: request.body.iterator({ destroyOnReturn: false }) }
   }
 }
@@ -109,7 +111,7 @@ function checked(schema: Schema, given: unknown, warn: Warn): Args {
   return args as Args
 }
 
-/** Text of a query as the type that the schema wants, if it is one. */
+/** Converts a query value to the schema's type. A value that does not convert is returned unchanged. */
 function fromText(value: unknown, schema: Schema | undefined): unknown {
   if (schema?.type === 'array') return [value].flat()
   if (schema?.type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true'
@@ -118,19 +120,22 @@ function fromText(value: unknown, schema: Schema | undefined): unknown {
   return value
 }
 
-/** How an answer is given: content as it is, results as one document to who wants that, else as lines with progress. */
-function giving({ gives, nullIfUnknown }: Operation, request: FastifyRequest): (asked: Asked) => Promise<void> {
-  if (gives === 'bytes') return (asked) => giveBytes(asked, octets, asked.run({ signal: asked.signal }))
-  if (gives === 'watch' || !accepts(request, 'application/json')) return giveLines
+/** Chooses the response format: raw bytes, one JSON document if the client asks for it, or NDJSON with progress. */
+function senderFor(
+  { gives, nullIfUnknown }: Operation,
+  request: FastifyRequest,
+): (asked: OperationCall) => Promise<void> {
+  if (gives === 'bytes') return (asked) => sendBytes(asked, octets, asked.run({ signal: asked.signal }))
+  if (gives === 'watch' || !accepts(request, 'application/json')) return sendLines
   return async (asked) => {
     const answer = asked.run({ signal: asked.signal })
     const isUnknown = nullIfUnknown !== undefined && ((await answer) as Args)[nullIfUnknown] === null
     if (isUnknown) throw new NodeError('REF_NOT_FOUND', 'there is nothing of this name')
-    await giveBytes(asked, 'application/json', documentOf(answer))
+    await sendBytes(asked, 'application/json', documentOf(answer))
   }
 }
 
-/** In pieces of some size: a list may be long, and each piece costs as much as a small one. */
+/** Serializes a result as JSON. A list is streamed in large chunks, since a write costs about the same at any size. */
 async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
   if (!(Symbol.asyncIterator in answer)) return yield JSON.stringify(await answer)
   let piece = '['
@@ -138,7 +143,7 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
   for await (const result of answer) {
     piece += separator + JSON.stringify(result)
     separator = ','
-    if (piece.length < limits.apiPieceCharacters) continue
+    if (piece.length < httpLimits.apiPieceCharacters) continue
     yield piece
     piece = ''
   }
@@ -146,12 +151,12 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
 }
 
 /** Commits to status 200 before the operation runs, so that every failure is reported as a line. */
-function giveLinesAtOnce(asked: Asked): Promise<void> {
+function sendLinesAtOnce(asked: OperationCall): Promise<void> {
   asked.reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
-  return giveLines(asked)
+  return sendLines(asked)
 }
 
-async function giveLines({ reply, signal, run }: Asked): Promise<void> {
+async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
   const { raw } = reply
   const write = (line: object) => {
     if (!raw.headersSent) reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
@@ -160,11 +165,11 @@ async function giveLines({ reply, signal, run }: Asked): Promise<void> {
   const give = async (result: unknown) => {
     if (!write({ result }) && !signal.aborted) await drained(raw, signal)
   }
-  // Nobody sees more, and a fetch has some for every block. It is dropped while the reader is slow, too.
+  // Throttle progress: a fetch reports every block, more often than a user can see. Drop it while the client is slow.
   let shown: { phase: string; atMs: number } | undefined
   const onProgress = (progress: Progress) => {
     const atMs = systemClock.monotonicMs()
-    if (raw.writableNeedDrain || (shown?.phase === progress.phase && atMs - shown.atMs < times.progressMs)) return
+    if (raw.writableNeedDrain || (shown?.phase === progress.phase && atMs - shown.atMs < httpTimes.progressMs)) return
     shown = { phase: progress.phase, atMs }
     write({ progress })
   }
@@ -177,12 +182,16 @@ async function giveLines({ reply, signal, run }: Asked): Promise<void> {
     const { http: _http, ...shown } = describeError(error)
     write({ error: shown })
   }
-  // Nothing to tell is an answer too.
+  // An operation with no results still gets an empty 200 response.
   if (!raw.headersSent) reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
   raw.end()
 }
 
-async function giveBytes({ request, reply, signal }: Asked, type: string, answer: ReturnType<Run>): Promise<void> {
+async function sendBytes(
+  { request, reply, signal }: OperationCall,
+  type: string,
+  answer: ReturnType<Run>,
+): Promise<void> {
   const pieces = (answer as AsyncIterable<Uint8Array | string>)[Symbol.asyncIterator]()
   let next = await pieces.next()
   const raw = reply.hijack().raw

@@ -1,4 +1,4 @@
-// Compresses text for browsers. Only for answers without secrets, whose length would otherwise hint at them.
+// Compresses text for browsers. Use it only for responses without secrets, which the compressed length could leak.
 import { pipeline, Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { createGzip, gzip } from 'node:zlib'

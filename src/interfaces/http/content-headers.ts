@@ -1,7 +1,7 @@
-// Headers of answers with content: its file name, and whether the reader has it already. Pure.
+// Helpers for the headers of file responses: the name in Content-Disposition, and If-None-Match. Pure.
 
-/** How a header names a file. */
-export function called(filename: string | undefined): string {
+/** The `filename` parameters of Content-Disposition, in ASCII and in UTF-8. */
+export function filenameParameters(filename: string | undefined): string {
   if (filename === undefined) return ''
   const plain = filename.replace(/[^\x20-\x7e]|["\\]/gu, '_')
   const encoded = encodeURIComponent(filename.toWellFormed()).replace(
@@ -11,8 +11,8 @@ export function called(filename: string | undefined): string {
   return `; filename="${plain}"; filename*=UTF-8''${encoded}`
 }
 
-/** Whether `If-None-Match` names what would be sent. */
-export function isKnown(header: string | undefined, etag: string): boolean {
+/** Whether `If-None-Match` matches the ETag, by weak comparison. */
+export function matchesIfNoneMatch(header: string | undefined, etag: string): boolean {
   if (header === undefined) return false
   const strong = (tag: string) => tag.trim().replace(/^W\//, '')
   return header.trim() === '*' || header.split(',').some((tag) => strong(tag) === strong(etag))

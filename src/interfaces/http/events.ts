@@ -1,9 +1,9 @@
-// What a peer tells whoever watches it, as server-sent events: browsers read them, begin again by themselves when the connection
-// ends, and say then what came last. A slow reader misses what was replaced meanwhile, and costs no memory.
+// Streams a peer's events as server-sent events. Browsers reconnect automatically and resume with Last-Event-ID. A slow
+// client skips superseded events, so nothing is buffered for it.
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Peer } from '../../api/operations.ts'
-import { limits } from '../../core/limits.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { httpLimits } from './limits.ts'
 import { drained } from './replies.ts'
 
 export const eventsPath = '/api/v1/events'
@@ -11,7 +11,7 @@ export const eventsPath = '/api/v1/events'
 export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequest) => Peer): void {
   let streams = 0
   app.get(eventsPath, async (request, reply) => {
-    if (streams >= limits.eventStreamsMax)
+    if (streams >= httpLimits.eventStreamsMax)
       throw new NodeError('API_FAILED', `${streams} pages are open already: close some`, { retryable: true })
     const last = request.headers['last-event-id'] ?? (request.query as Record<string, unknown>).since
     const peer = peerFor(request)
@@ -26,7 +26,7 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
         if (!isTaken) await drained(raw, gone.signal)
       }
     } catch {
-      // The page asks again, and hears then what is wrong.
+      // The page reconnects, and learns of the error then.
     } finally {
       streams--
       raw.end()

@@ -79,7 +79,7 @@ export function limitServer(server: Server): void {
   Object.assign(server, { requestTimeout: 0, timeout: idleMs })
 }
 
-/** While the files are unusable, as in the middle of a renewal, the listener keeps the certificate that it has. */
+/** Reloads the certificate periodically. While its files are unusable, as during a renewal, the old one stays. */
 function renewal(server: SecureServer, first: Certificate, { what, settings }: ExposedOptions): Worker {
   let current = first
   return {
@@ -95,8 +95,9 @@ function renewal(server: SecureServer, first: Certificate, { what, settings }: E
 }
 
 /**
- * Counts failed logins by client address. A client that has to wait is refused before its credentials are looked at, unless it has
- * logged in with the same key ID before: behind a proxy all clients have one address, and one of them must not lock out the rest.
+ * Counts failed logins by client address. A client that has to wait is refused before its credentials are checked. A
+ * key ID that has logged in from an address before is counted separately: behind a proxy all clients have one address,
+ * and one of them must not lock out the rest.
  */
 export class FailedLogins {
   readonly #clock: Clock

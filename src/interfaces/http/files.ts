@@ -6,7 +6,7 @@ import type { PeerFolders } from '../../api/operations.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { notAFile } from '../../peer/operations/folders/reads.ts'
 import { thumbnailSizeOf } from '../../peer/thumbnails/sizes.ts'
-import { called, isKnown } from './content-headers.ts'
+import { filenameParameters, matchesIfNoneMatch } from './content-headers.ts'
 import { isActive, leaksAddress, refineType, typeByName } from './media-type.ts'
 import { rangeOf } from './ranges.ts'
 import { abortOnDisconnect, drained } from './replies.ts'
@@ -33,7 +33,7 @@ interface Answer {
 
 const route = '/file/*'
 
-/** Whether the read-only key of a session is enough for this request. Known from the `onRequest` hook on. */
+/** Whether a session's read-only file key is enough for this request. Usable in `onRequest` and later hooks. */
 export function isFileRequest(request: FastifyRequest): boolean {
   return request.routeOptions.url === route
 }
@@ -76,10 +76,10 @@ async function fileAnswer({ folders, folder, path, query, headers: given, signal
     ...typeHeaders(typeOf(name)),
     etag,
     'cache-control': cacheControlOf(version, isPrivate),
-    'content-disposition': (isDownload ? 'attachment' : 'inline') + called(name),
+    'content-disposition': (isDownload ? 'attachment' : 'inline') + filenameParameters(name),
     'accept-ranges': 'bytes',
   }
-  if (isKnown(given['if-none-match'], etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(given['if-none-match'], etag)) return { status: 304, headers }
   const range = size > 0 && (given['if-range'] ?? etag) === etag ? rangeOf(given.range, size) : undefined
   if (range === 'none') return { status: 416, headers: { 'content-range': `bytes */${size}`, 'content-length': 0 } }
   const { offset, length } = range ?? { offset: 0, length: size }
@@ -100,17 +100,17 @@ async function thumbnailAnswer({ folders, folder, path, query, headers: given, s
     etag: `W/"${cid}.${size}"`,
     'cache-control': cacheControlOf(version, isPrivate),
   }
-  if (isKnown(given['if-none-match'], headers.etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(given['if-none-match'], headers.etag)) return { status: 304, headers }
   return { status: 200, headers, body: () => folders.thumbnail(folder, path, { cid: cid!, size, signal }) }
 }
 
-/** A browser's disk cache is not encrypted, and outlives a revocation. */
+/** Forbids caching a private folder's files: a browser's disk cache is not encrypted, and outlives a revocation. */
 function cacheControlOf(version: string | undefined, isPrivate = false): string {
   if (isPrivate) return 'no-store'
   return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
 }
 
-/** Always of the current state: a directory has no versions of its own. */
+/** A ZIP of a directory's current state. Directories have no versions. */
 async function archiveAnswer({ folders, folder, path, query, signal }: Asked): Promise<Answer> {
   if (query.get('format') !== 'zip') throw new NodeError('REQUEST_INVALID', 'the only format is zip')
   const { name } = await folders.stat(folder, path, { signal })
@@ -118,18 +118,18 @@ async function archiveAnswer({ folders, folder, path, query, signal }: Asked): P
   const headers = {
     ...typeHeaders('application/zip'),
     'cache-control': 'no-store',
-    'content-disposition': `attachment${called(`${name}.zip`)}`,
+    'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
   }
   return { status: 200, headers, body: () => folders.zip(folder, path, { only, signal }) }
 }
 
-/** The page's policy trusts scripts and styles of its own origin, so users' scripts and styles are plain text. */
+/** The media type to serve. Scripts and styles become plain text, since the page trusts those of its own origin. */
 function typeOf(name: string): string {
   const type = typeByName(name) ?? refineType('application/octet-stream', name)
   return /script|css|wasm/.test(type) ? 'text/plain; charset=utf-8' : type
 }
 
-/** Browsers' own viewers for PDF and media do not work in a sandbox. With `nosniff` they are all that these types can reach. */
+/** PDFs and media are not sandboxed, which would break browsers' viewers. `nosniff` keeps them from running as HTML. */
 function typeHeaders(type: string): OutgoingHttpHeaders {
   const hasViewer = /^(image|video|audio)\/|^application\/pdf$/.test(type) && !isActive(type)
   const allowed = hasViewer

@@ -1,4 +1,4 @@
-// An authenticated request to Kubo's RPC or the Pinning Service API, and what both adapters do with one.
+// An authenticated request to Kubo's RPC or the Pinning Service API, and the helpers that both adapters share.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { RpcContext } from '../../peer/kubo/paths.ts'
@@ -42,7 +42,7 @@ export async function readAll(pieces: AsyncIterable<Uint8Array>, bytesMax: numbe
   return Buffer.concat(all)
 }
 
-/** Stopping early leaves the connection open for the answer. Throws CLIENT_GONE if it breaks. */
+/** Reads the body. Stopping early leaves the connection open for the answer. Throws CLIENT_GONE if it breaks. */
 export async function* bodyOf(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
     yield* request.iterator({ destroyOnReturn: false })

@@ -47,7 +47,7 @@ export class ForeignProtocols {
     } catch (error) {
       protocol.fail(request, response, error)
     } finally {
-      // A client that is still sending would never read the answer.
+      // Discard the rest of the body, or a client that is still sending would never read the answer.
       dropBody(request)
     }
   }

@@ -5,7 +5,7 @@ import type { WebConfig } from '../../peer/home/config-web.ts'
 
 export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
 
-/** `local` includes tunnels. `links` is a host that serves links and nothing else. */
+/** `local` is a loopback name, also through a forwarded port. `links` is a host that serves only links. */
 export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: string }
 
 const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/

@@ -1,9 +1,9 @@
-// Routes of earlier releases that are no longer operations of their own. They are served and documented like the others, but
-// have no library method or command.
-import type { Named } from '../../api/operation.ts'
+// Routes that are kept for clients of earlier potluck versions. They are served and documented like the other routes,
+// but have no library method or command.
+import type { NamedOperation } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 
-export interface Route extends Named {
+export interface Route extends NamedOperation {
   /** Takes only bytes and always answers in NDJSON with status 200, reporting a failed operation in the last line. */
   readonly isLegacyStream?: boolean
 }

@@ -1,12 +1,12 @@
-// What both HTTP servers of a peer need: to listen, or to say in a sentence why they cannot, and to check a bearer token without
-// telling by the time it takes how much of it is right.
+// Helpers that a peer's HTTP servers share: opening a port with a readable error on failure, and comparing tokens in
+// constant time.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, Server } from 'node:http'
 import type { FastifyServerOptions } from 'fastify'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 
-/** No route of ours has a schema for Fastify, which would load its two compilers all the same, a hundred modules. */
+/** Stops Fastify from loading its two schema compilers, about a hundred modules. None of our routes uses them. */
 export const noSchemas: NonNullable<FastifyServerOptions['schemaController']> = {
   compilersFactory: { buildValidator: unneeded, buildSerializer: unneeded },
 }
@@ -15,7 +15,7 @@ function unneeded(): never {
   throw new Error('routes have no schemas: check.ts checks arguments')
 }
 
-/** Listens; gives the port. `what` listens, and `flag` says where. Throws API_FAILED. */
+/** Returns the bound port. Throws API_FAILED, naming the server (`what`) and the `flag` that sets its address. */
 export async function listen(
   app: { server: Server; listen(where: { host: string; port: number }): Promise<unknown> },
   { host, port, what, flag }: { host: string; port: number; what: string; flag: string },

@@ -1,8 +1,9 @@
-// Who may use Kubo's RPC and the Pinning Service API: the API's own token, and access keys that are not limited to folders.
+// Authenticates requests to Kubo's RPC and the Pinning Service API. Accepts the API token, and access keys that are not
+// limited to folders.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { codeOf } from '../../base/errors.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import { idOf } from '../../peer/access-keys/record.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Caller, RpcDeps } from '../../peer/kubo/deps.ts'
 import { FailedLogins } from './exposed.ts'
 import { hasToken } from './listen.ts'
@@ -26,7 +27,7 @@ export class Logins {
         'TOKEN_INVALID',
         "send the secret of an access key as a bearer token; 'potluck key create' makes one",
       )
-    // Before the limit, which must never lock out the user.
+    // Check the API token before the rate limit, so that others' failed logins never lock out the owner.
     if (hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
       return { keyId: undefined, isReadOnly: false }
     const id = idOf(secret)

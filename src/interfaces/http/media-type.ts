@@ -13,7 +13,7 @@ const trusted = new Set(
    pdf png svg tar tif tiff ttf txt wasm wav webm webp woff woff2 xhtml xml zip`.split(/\s+/),
 )
 
-/** Served in place of the database's type. */
+/** Types by extension that take precedence over those of the `mime` package. */
 const overrides = new Map([
   ['flac', 'audio/flac'],
   ['ico', 'image/x-icon'],
@@ -21,8 +21,8 @@ const overrides = new Map([
   ['md', text],
 ])
 
-/** How files begin, one byte a character. */
-const byBeginning: [RegExp, string][] = [
+/** File signatures, matched against the first bytes decoded as Latin-1. */
+const signatures: [RegExp, string][] = [
   [/^\x89PNG\r\n/, 'image/png'],
   [/^\xff\xd8\xff/, 'image/jpeg'],
   [/^GIF8[79]a/, 'image/gif'],
@@ -43,7 +43,7 @@ const byBeginning: [RegExp, string][] = [
   [/^\s*(<\?xml[^>]*>\s*)?<svg/i, 'image/svg+xml'],
 ]
 
-/** By the name alone; undefined if that does not tell. */
+/** The media type of a file name; undefined unless its extension is in `trusted` or `overrides`. */
 export function typeByName(name: string): string | undefined {
   const extension = extensionOf(name)
   const type = trusted.has(extension) ? mime.getType(extension) : null
@@ -63,25 +63,25 @@ function extensionOf(name: string): string {
   return /\.([a-z0-9]+)$/i.exec(name)?.[1]?.toLowerCase() ?? ''
 }
 
-/** Bytes in which all of these beginnings are. */
-const beginningBytes = 512
+/** The number of bytes that are matched against the file signatures. */
+const signatureBytes = 512
 
-/** By the first bytes; `isWhole` if there are no more. */
+/** Detects the media type from a file's first bytes. `isWhole` means that they are the entire file. */
 export function typeByBytes(bytes: Uint8Array, isWhole: boolean): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const characters = buffer.toString('latin1', 0, beginningBytes)
-  const found = byBeginning.find(([beginning]) => beginning.test(characters))
+  const characters = buffer.toString('latin1', 0, signatureBytes)
+  const found = signatures.find(([beginning]) => beginning.test(characters))
   if (found) return found[1]
   if (!isText(bytes)) return 'application/octet-stream'
   return isJson(buffer, characters, isWhole) ? 'application/json' : text
 }
 
-/** Whether a browser may run what is in it. */
+/** Whether content of this type can run scripts in a browser. */
 export function isActive(type: string): boolean {
   return /html|xml|svg/.test(type)
 }
 
-/** Of what is longer only the beginning tells. */
+/** Parses a complete file. For a partial one, checks only that it begins like JSON. */
 function isJson(buffer: Buffer, characters: string, isWhole: boolean): boolean {
   if (!isWhole) return /^\s*(\{\s*"|\[\s*[{"])/.test(characters)
   if (!/^\s*[[{]/.test(characters)) return false
@@ -93,10 +93,10 @@ function isJson(buffer: Buffer, characters: string, isWhole: boolean): boolean {
 }
 
 function isText(bytes: Uint8Array): boolean {
-  // Nearly every binary file has some of these at once, and decoding it would end in an error, which takes longer.
+  // Fast path: nearly every binary file has an early control byte, and a failed decode is slower than this scan.
   if (bytes.some((byte) => byte <= 0x08 || (byte >= 0x0e && byte <= 0x1a))) return false
   try {
-    // The end may be inside a character.
+    // `stream` tolerates a UTF-8 sequence that is cut off at the end.
     new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })
     return true
   } catch {
@@ -104,7 +104,10 @@ function isText(bytes: Uint8Array): boolean {
   }
 }
 
-/** Firefox lets a sandboxed document send its address as the Referer of its links. If that has a secret, it must be a download. */
+/**
+ * Whether displaying this type in this browser would leak its URL: Firefox sends a sandboxed document's URL as the
+ * Referer of its links. If the URL contains a secret, the document must then be served as a download.
+ */
 export function leaksAddress(type: string, userAgent: string | string[] | undefined): boolean {
   return isActive(type) && /\bGecko\//.test(String(userAgent))
 }

@@ -1,5 +1,5 @@
-// The figures of a peer for Prometheus. They name no content and no other machine, so that whoever watches needs no token. What
-// they mean is in docs/reference/monitoring.md.
+// A peer's metrics for Prometheus. They identify no content and no other machine, so scraping needs no token. They are
+// documented in docs/reference/monitoring.md.
 import { problemKinds } from '../../api/alerts.ts'
 import type { Status } from '../../api/peer.ts'
 
@@ -7,12 +7,12 @@ type Sample = readonly [value: number | boolean | undefined, labels?: Record<str
 
 interface Metric {
   name: string
-  /** One that only grows ends in `_total`. */
+  /** The HELP text. The TYPE follows from `name`: a counter if it ends in `_total`, otherwise a gauge. */
   help: string
   samples: readonly Sample[]
 }
 
-/** What the process has used so far. */
+/** Resource usage of the process. */
 export interface ProcessUse {
   cpuSeconds: number
   memoryBytes: number
@@ -76,7 +76,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
   ]
 }
 
-/** Figures that are not known are left out. */
+/** Renders the Prometheus text format, omitting samples with unknown values. */
 export function metricsText(metrics: readonly Metric[]): string {
   const lines = metrics.flatMap(({ name, help, samples }) => {
     const known = samples.filter(([value]) => value !== undefined)

@@ -1,6 +1,6 @@
-// The OpenAPI document of the API, made from the table of operations: it cannot say anything else than what the server does.
-// Client generators take it as it is; what they make asks for JSON documents.
-import { named, type Operation } from '../../api/operation.ts'
+// Generates the API's OpenAPI document from the table of operations that the server also uses, so the two cannot
+// diverge. Client generators accept it unchanged, and the generated clients request JSON responses.
+import { listOperations, type Operation } from '../../api/operation.ts'
 import { operations } from '../../api/operations.ts'
 import { count, list, object, optional, type Schema, text, word } from '../../api/schema.ts'
 import { waitReason } from '../../api/wait.ts'
@@ -40,7 +40,7 @@ export function openApi(version: string): object {
     servers: [{ url: 'http://127.0.0.1:5101' }],
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas },
     paths: Object.fromEntries(
-      [...named(operations), ...legacyRoutes].map((each) => [
+      [...listOperations(operations), ...legacyRoutes].map((each) => [
         `/api/v1/${each.operation.path}`,
         { post: describe(each) },
       ]),
@@ -56,7 +56,7 @@ function describe({ name, operation, isLegacyStream }: Route): object {
     operationId: isLegacyStream ? operation.path.replaceAll('-', '_') : name.join('_'),
     ...(isLegacyStream && { deprecated: true }),
     summary,
-    // What a token must allow.
+    // The scope that the token needs.
     security: [{ token: [allows] }],
     ...(body !== undefined && { parameters: queryOf(beside) }),
     requestBody: { required: true, content: body === undefined ? json : { ...json, ...octets } },
@@ -67,7 +67,7 @@ function describe({ name, operation, isLegacyStream }: Route): object {
   }
 }
 
-/** Arguments beside a body of bytes. */
+/** The query parameters that carry the arguments when the request body is binary. */
 function queryOf({ properties }: Schema): object[] {
   return Object.entries(properties as Record<string, Schema>).map(([name, { description, ...schema }]) => ({
     name,

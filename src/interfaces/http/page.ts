@@ -1,6 +1,5 @@
-// The page that people see in a browser: its files as they lie in src/page, the few libraries that they import, and the way in. The
-// files hold no secret, and are served to every browser of this machine; what they ask for needs a session. Nothing is built or
-// packed: what is in a checkout is what runs.
+// Serves the web page: the files in src/interfaces/page, the libraries they import, and the login route. The files
+// contain no secrets and need no session; the API calls they make do. They are served without a build step.
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { extname } from 'node:path'
@@ -16,10 +15,13 @@ export interface PageDeps {
   sessions: Sessions
 }
 
-/** The same folder from a checkout and from `dist` of an installed package. */
-const folder = new URL('../../src/page/', import.meta.url)
+/** The directory of the page's files. The path resolves both from a checkout and from an installed `dist`. */
+const folder = new URL('../../../src/interfaces/page/', import.meta.url)
 
-/** Libraries by the names that the page imports them by. One is a plain script, beside its module; what follows makes a module of it. */
+/**
+ * The page's libraries by import name. `script` selects a plain script next to the package's entry point, and `end` is
+ * appended to turn it into an ES module.
+ */
 const libraries: Record<string, { script?: string; end?: string }> = {
   preact: {},
   'preact/hooks': {},
@@ -39,7 +41,7 @@ const importMap = JSON.stringify({
   imports: Object.fromEntries(Object.keys(libraries).map((name) => [name, `/page/lib/${name}.js`])),
 })
 
-/** The page loads nothing from other origins. */
+/** The Content-Security-Policy header, which lets the page load nothing from other origins. */
 function policy(): string {
   const map = createHash('sha256').update(importMap).digest('base64')
   return [
@@ -56,7 +58,7 @@ function policy(): string {
   ].join('; ')
 }
 
-/** Whether a request needs no session: the files of the page, and the way in. */
+/** Whether a URL needs no session, which holds for the page's files and the login route. */
 export function isOpen(address: string): boolean {
   const [url = ''] = address.split('?')
   return url === '/' || url.startsWith('/page/') || url === '/session' || url === '/favicon.ico'
@@ -73,7 +75,7 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
   })
 }
 
-/** The page learns from `data-device` that it runs on a paired device. */
+/** Adds the routes of the page's files. `isForDevices` sets `data-device`, which selects the paired-device mode. */
 export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDevices: boolean }): void {
   app.get('/', async (_request, reply) => {
     const file = await readFile(new URL('index.html', folder), 'utf8')
@@ -96,7 +98,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
   })
   app.get('/page/*', async (request, reply) => {
     const path = (request.params as { '*': string })['*']
-    // No dots but the last one: nothing outside of the folder has such a path.
+    // Allowing a dot only before the extension prevents path traversal.
     const type = /^([a-z0-9-]+\/)*[a-z0-9-]+\.\w+$/.test(path) ? types[extname(path)] : undefined
     if (!type) return reply.callNotFound()
     try {
@@ -111,7 +113,7 @@ export function servePageFiles(app: FastifyInstance, { isForDevices }: { isForDe
 }
 
 const always = {
-  // A newer release must not run with files of the last one.
+  // After an upgrade, browsers must not use cached files of the previous release.
   'cache-control': 'no-cache',
   'x-content-type-options': 'nosniff',
   'cross-origin-opener-policy': 'same-origin',

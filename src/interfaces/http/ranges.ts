@@ -1,5 +1,5 @@
-// Which bytes of a content are asked for: by the header `Range`, and by `entity-bytes` of a CAR. Pure. Of several ranges
-// the first is given, as HTTP allows.
+// Parses byte ranges from the Range header and from `entity-bytes` of a CAR request. If a header has several ranges,
+// only the first is served, as HTTP allows. Pure.
 import { NodeError } from '../../peer/home/errors.ts'
 
 export interface Bytes {
@@ -7,7 +7,7 @@ export interface Bytes {
   length: number
 }
 
-/** Undefined: all of it, also where the header makes no sense. `none` of what is asked for exists. */
+/** Returns undefined (send everything) for a missing or malformed header, and `none` for an unsatisfiable range. */
 export function rangeOf(header: string | undefined, sizeBytes: number): Bytes | 'none' | undefined {
   const [, from = '', to = ''] = /^bytes=\s*(\d{0,30})-(\d{0,30})\s*(,[\d\s,-]*)?$/.exec(header ?? '') ?? []
   if (from === '' && to === '') return undefined

@@ -1,4 +1,4 @@
-// What all answers over HTTP need: what the reader wants, and waiting until it takes more.
+// Helpers for HTTP responses: content negotiation, backpressure, client disconnects and unread request bodies.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { sentenceOf } from '../../base/errors.ts'
@@ -8,8 +8,12 @@ export function accepts(request: FastifyRequest, type: string): boolean {
   return (request.headers.accept ?? '').split(',').some((part) => part.split(';', 1)[0]?.trim().toLowerCase() === type)
 }
 
-/** Resolves when nobody looks at the piece any more: the system has taken it, or the connection is gone. */
-export function taken(response: ServerResponse, piece: Uint8Array | string, signal: AbortSignal): Promise<void> {
+/** Writes `piece` and resolves when its buffer can be reused: the OS has accepted it, or the connection has closed. */
+export function writeAndFlush(
+  response: ServerResponse,
+  piece: Uint8Array | string,
+  signal: AbortSignal,
+): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve()
     const abort = () => response.destroy()
@@ -24,7 +28,7 @@ export function taken(response: ServerResponse, piece: Uint8Array | string, sign
   })
 }
 
-/** Resolves when the reader takes more, or the signal aborts. */
+/** Resolves when the response's write buffer has drained, or the signal aborts. */
 export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const done = () => {
@@ -38,7 +42,7 @@ export function drained(raw: FastifyReply['raw'], signal: AbortSignal): Promise<
   })
 }
 
-/** Aborts with CLIENT_GONE and this sentence if the connection closes before the whole answer is sent. */
+/** Returns a controller that aborts with CLIENT_GONE if the connection closes before the whole response is sent. */
 export function abortOnDisconnect(response: ServerResponse, sentence: string): AbortController {
   const gone = new AbortController()
   response.once('close', () => {
@@ -52,7 +56,7 @@ export function dropBody(request: IncomingMessage): IncomingMessage {
   return request.removeAllListeners('readable').resume()
 }
 
-/** Fastify's own refusals, such as of a body that is not JSON, as errors with a code. */
+/** Converts Fastify's own client errors, such as malformed JSON, to REQUEST_INVALID. Other errors are unchanged. */
 export function asRequestError(error: unknown): unknown {
   const status = (error as { statusCode?: number }).statusCode
   return status !== undefined && status < 500 ? new NodeError('REQUEST_INVALID', sentenceOf(error)) : error

@@ -1,27 +1,26 @@
-// How often each address may ask, a bucket of tokens for each, in memory, the ones used longest ago forgotten; and how many
-// connections it may have open. It keeps one client from taking a hub from all others; it is no defence against an attacker
-// with many addresses.
+// Per-client limits on request rate and concurrency. Each address has a token bucket in an in-memory LRU cache. This
+// keeps one client from monopolizing a server, but is no defense against an attacker with many addresses.
 import type { Server, Socket } from 'node:net'
 import type { Clock } from '../../base/clock.ts'
 import { RateLimiter } from '../../base/token-bucket.ts'
-import { limits } from '../../core/limits.ts'
+import { httpLimits } from './limits.ts'
 
 export class RequestRate {
   readonly #limiter: RateLimiter<string>
 
   constructor(clock: Clock) {
-    const rate = { perSecond: limits.routingPerSecond, burst: limits.routingBurst }
-    this.#limiter = new RateLimiter(clock, rate, limits.routingClientsMax)
+    const rate = { perSecond: httpLimits.routingPerSecond, burst: httpLimits.routingBurst }
+    this.#limiter = new RateLimiter(clock, rate, httpLimits.routingClientsMax)
   }
 
-  /** Counts a request: 0 if it may go on, else the milliseconds after which the next one may. */
+  /** Counts a request. Returns 0 if it is allowed, or else the milliseconds until the next one is. */
   waitMs(address: string): number {
-    return isHere(address) ? 0 : this.#limiter.request(clientOf(address))
+    return isLoopbackClient(address) ? 0 : this.#limiter.request(clientOf(address))
   }
 }
 
-/** Counts open requests or connections, in all and for each client. This machine and its proxies are bounded only by the total. */
-export class UnderWay {
+/** Limits open requests or connections, in total and per client. Only the total applies to loopback clients. */
+export class ConcurrencyLimiter {
   readonly #most: { perClient: number; total: number }
   readonly #clients = new Map<string, number>()
   #all = 0
@@ -30,11 +29,11 @@ export class UnderWay {
     this.#most = most
   }
 
-  /** Counts one until the returned function is called; undefined if there are too many already. */
+  /** Takes a slot and returns the function that releases it, or undefined if a limit has been reached. */
   begin(address: string): (() => void) | undefined {
     const client = clientOf(address)
     const count = this.#clients.get(client) ?? 0
-    const isTooMuch = !isHere(address) && count >= this.#most.perClient
+    const isTooMuch = !isLoopbackClient(address) && count >= this.#most.perClient
     if (isTooMuch || this.#all >= this.#most.total) return undefined
     this.#clients.set(client, count + 1)
     this.#all++
@@ -48,24 +47,27 @@ export class UnderWay {
 }
 
 /** Drops connections of a client that has too many. */
-export function shareConnections(server: Pick<Server, 'on'>): void {
+export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: string) => boolean): void {
   // The server limits the total itself.
-  const open = new UnderWay({ perClient: limits.routingConnectionsPerClient, total: Number.POSITIVE_INFINITY })
+  const open = new ConcurrencyLimiter({
+    perClient: httpLimits.routingConnectionsPerClient,
+    total: Number.POSITIVE_INFINITY,
+  })
   server.on('connection', (socket: Socket) => {
     const { remoteAddress = '' } = socket
-    if (isHere(remoteAddress)) return
+    if (isLoopbackClient(remoteAddress) || isProxy?.(remoteAddress)) return
     const end = open.begin(remoteAddress)
     if (end) socket.once('close', end)
     else socket.destroy()
   })
 }
 
-// This machine itself, or a proxy on it that stands for everybody and has a limit of its own.
-export function isHere(address: string): boolean {
+// Whether an address is loopback: a local program, or a proxy that serves many clients and limits them itself.
+export function isLoopbackClient(address: string): boolean {
   return /^(127\.|::1$|::ffff:127\.)/.test(address)
 }
 
-// A household has a whole /64, and may take any address in it.
+// The rate-limiting key of an address. For IPv6 it is the /64 prefix, since a household can use any address in it.
 export function clientOf(address: string): string {
   if (!address.includes(':') || address.startsWith('::ffff:')) return address
   const [head = '', tail] = address.split('::')

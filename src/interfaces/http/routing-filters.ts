@@ -1,7 +1,7 @@
-// The filters of the Delegated Routing V1 HTTP API: which addresses of a peer are wanted, and which peers by what they
-// speak. Pure; nothing here knows who asks.
+// The filters of the Delegated Routing V1 HTTP API, which select addresses by transport and peers by transfer protocol.
+// Pure.
 // Rules: https://specs.ipfs.tech/ipips/ipip-0484/
-import { limits } from '../../core/limits.ts'
+import { httpLimits } from './limits.ts'
 
 export interface PeerRecord {
   Schema: 'peer'
@@ -18,7 +18,7 @@ export interface Filters {
 
 const protocolCharactersMax = 63
 
-/** Undefined if the query asks for too much or for what cannot be a name. */
+/** Undefined if the query has too many filters, or a filter name is too long. */
 export function filtersOf(query: Record<string, unknown>): Filters | undefined {
   const [addresses, protocols] = [listOf(query['filter-addrs']), listOf(query['filter-protocols'])]
   return addresses && protocols && { addresses, protocols }
@@ -27,11 +27,12 @@ export function filtersOf(query: Record<string, unknown>): Filters | undefined {
 function listOf(value: unknown): string[] | undefined {
   const texts = (Array.isArray(value) ? value : [value ?? '']).flatMap((text) => String(text).split(','))
   const names = texts.map((text) => text.trim().toLowerCase()).filter((text) => text !== '')
-  const isGood = names.length <= limits.routingFiltersMax && names.every((name) => name.length <= protocolCharactersMax)
+  const isGood =
+    names.length <= httpLimits.routingFiltersMax && names.every((name) => name.length <= protocolCharactersMax)
   return isGood ? names : undefined
 }
 
-/** The record with the addresses that pass; undefined if the peer is not wanted. */
+/** The record with only the matching addresses; undefined if the filters exclude the peer. */
 export function filtered(record: PeerRecord, { addresses, protocols }: Filters): PeerRecord | undefined {
   if (protocols.length > 0 && !speaksOne(record.Protocols, protocols)) return undefined
   if (addresses.length === 0) return record
@@ -45,7 +46,7 @@ function speaksOne(spoken: string[], wanted: string[]): boolean {
   return spoken.some((protocol) => wanted.includes(protocol.toLowerCase()))
 }
 
-// Without any positive filter all pass that no negative one names.
+// If there is no positive filter, an address passes unless a negative filter matches it.
 function passes(address: string, filters: string[]): boolean {
   const names = new Set(address.toLowerCase().split('/'))
   const refused = filters.filter((name) => name.startsWith('!')).map((name) => name.slice(1))
@@ -54,7 +55,7 @@ function passes(address: string, filters: string[]): boolean {
   return wanted.length === 0 ? !isOnlyUnknown(filters) : wanted.some((name) => names.has(name))
 }
 
-// Who asks for peers with unknown addresses alone wants no others.
+// A filter of only `unknown` excludes every peer whose addresses are known.
 function isOnlyUnknown(filters: string[]): boolean {
   return filters.every((name) => name === 'unknown')
 }

@@ -1,7 +1,9 @@
-// The HTTP server of a hub: the index, for light clients of its network, at an address of its own. It is reachable from
-// everywhere, so it never serves the API of the peer, and all that strangers can make it do has a limit: connections, requests per
-// address, searches at a time, bytes and time. In a private network it answers only who shows a token of the network,
-// and no web page; in the open network everybody, web pages included.
+// A hub's HTTP server, which offers the routing API (routing.ts) on a separate port. It is publicly reachable, so it
+// never serves the peer's API, and it limits connections, requests per address, concurrent searches, request size and
+// time. In a private network it requires a network token and refuses requests from web pages. In the open network it
+// accepts all clients.
+
+import type { IncomingMessage } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -9,8 +11,9 @@ import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
+import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
-import { RequestRate, shareConnections } from './request-rate.ts'
+import { ConcurrencyLimiter, isLoopbackClient, RequestRate, shareConnections } from './request-rate.ts'
 import { refuse, routeRouting } from './routing.ts'
 
 export interface RoutingServer extends AsyncDisposable {
@@ -19,10 +22,16 @@ export interface RoutingServer extends AsyncDisposable {
   readonly port: number
 }
 
-/** Starts a hub's index. Throws NodeError API_FAILED. */
+/** The configured reverse proxies. */
+interface Proxies {
+  has(ip: string): boolean
+  clientOf(request: IncomingMessage): { ip: string; isProxied: boolean }
+}
+
+/** Starts a hub's routing server. Throws NodeError API_FAILED. */
 export async function openRoutingServer(
   deps: { index: RoutingIndex; clock: Clock },
-  { host, port }: { host: string; port: number },
+  { host, port, proxies }: { host: string; port: number; proxies: Proxies },
 ): Promise<RoutingServer> {
   const app = Fastify({
     schemaController: noSchemas,
@@ -31,12 +40,12 @@ export async function openRoutingServer(
     connectionTimeout: times.routingIdleMs,
     keepAliveTimeout: times.routingIdleMs,
     requestTimeout: times.routingIdleMs,
-    http: { maxHeaderSize: limits.routingHeaderBytesMax, headersTimeout: times.routingIdleMs },
+    http: { maxHeaderSize: httpLimits.routingHeaderBytesMax, headersTimeout: times.routingIdleMs },
     routerOptions: { maxParamLength: limits.cidCharactersMax },
   })
-  app.server.maxConnections = limits.routingConnectionsMax
-  shareConnections(app.server)
-  admit(app, deps)
+  app.server.maxConnections = httpLimits.routingConnectionsMax
+  shareConnections(app.server, (ip) => proxies.has(ip))
+  admit(app, deps, proxies)
   app.setErrorHandler((error, _request, reply) => {
     const status = (error as { statusCode?: number }).statusCode
     if (status === 415) return refuse(reply, 406, sentenceOf(error))
@@ -44,7 +53,7 @@ export async function openRoutingServer(
     const { http, code, message } = describeError(error)
     return reply.status(http).send({ error: { code, message } })
   })
-  // The specification has words for these two.
+  // The specification prescribes 400 for an unknown path and 501 for an unsupported method.
   app.setNotFoundHandler((request, reply) =>
     request.method === 'GET' || request.method === 'HEAD'
       ? refuse(reply, 400, 'there is no such path: this is an index of the Delegated Routing V1 HTTP API')
@@ -55,12 +64,18 @@ export async function openRoutingServer(
   return { address: `http://${host}:${bound}`, port: bound, [Symbol.asyncDispose]: async () => app.close() }
 }
 
-function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }): void {
+function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; clock: Clock }, proxies: Proxies): void {
   const rate = new RequestRate(clock)
+  const open = new ConcurrencyLimiter({ perClient: httpLimits.routingSearchesMax / 4, total: Number.POSITIVE_INFINITY })
   let searches = 0
   app.addHook('onRequest', async (request, reply) => {
-    const waitMs = rate.waitMs(request.ip)
-    const isBusy = searches >= limits.routingSearchesMax
+    const { ip, isProxied } = proxies.clientOf(request.raw)
+    // Loopback addresses are exempt from per-client limits. The prefix denies a proxied client that exemption.
+    const client = isProxied && isLoopbackClient(ip) ? `proxied ${ip}` : ip
+    const waitMs = rate.waitMs(client)
+    const end = open.begin(client)
+    if (end) reply.raw.once('close', end)
+    const isBusy = !end || searches >= httpLimits.routingSearchesMax
     if (waitMs > 0 || isBusy) {
       reply.header('retry-after', Math.max(1, Math.ceil(waitMs / 1000)))
       return refuse(reply, 429, isBusy ? 'this hub has too much to do now' : 'these are too many questions')

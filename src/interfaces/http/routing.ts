@@ -1,7 +1,7 @@
-// The Delegated Routing V1 HTTP API, for whoever serves it: a hub to its network, and the API of a peer to programs on its
-// machine. It answers who provides a CID, where a peer is and what an IPNS name points at, as one document or as a
-// stream. Empty answers are answers (IPIP-513). Only what is signed by its publisher can be put here, an IPNS record: an
-// announcement of providers has no signature in the specification, and peers that provide can say so in the DHT.
+// The routes of the Delegated Routing V1 HTTP API, which a hub serves to its network and a peer to local programs. They
+// look up providers, peer addresses and IPNS records; lists are sent as JSON or NDJSON. An empty result has status 200
+// (IPIP-513). Only IPNS records can be PUT, because they are signed. The specification has no signature for provider
+// announcements, so providers use the DHT instead.
 // Protocol: https://specs.ipfs.tech/routing/http-routing-v1/
 import { createHash } from 'node:crypto'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -14,6 +14,7 @@ import type { Provider } from '../../core/peer.ts'
 import { readPeerId } from '../../core/peer-id.ts'
 import { times } from '../../core/times.ts'
 import type { RoutedPeer, RoutingIndex } from '../../peer/operations/routing-index.ts'
+import { httpTimes } from './limits.ts'
 import { accepts, drained } from './replies.ts'
 import { type Filters, filtered, filtersOf, type PeerRecord } from './routing-filters.ts'
 
@@ -23,7 +24,7 @@ export interface RoutingDeps {
 }
 
 export interface RoutingOptions {
-  /** Whether hubs are asked too: for programs of this machine, never for others. */
+  /** Whether lookups also query hubs. True only when serving local programs. */
   hubs: boolean
 }
 
@@ -42,7 +43,7 @@ export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: 
     const cid = cidOf(request.params.cid)
     const filters = filtersOf(request.query as Record<string, unknown>)
     if (!cid || !filters) return refuse(reply, 422, cid ? 'a filter is too long' : 'this is not a CID')
-    await giveRecords(deps, { request, reply, list: 'Providers', filters }, async function* (signal) {
+    await sendRecords(deps, { request, reply, list: 'Providers', filters }, async function* (signal) {
       for await (const provider of index.providers(cid, { hubs, signal })) yield providerRecord(provider)
     })
     return reply
@@ -51,27 +52,27 @@ export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: 
     const peer = readPeerId(request.params.peer)
     const filters = filtersOf(request.query as Record<string, unknown>)
     if (!peer || !filters) return refuse(reply, 422, peer ? 'a filter is too long' : 'this is not a PeerId')
-    await giveRecords(deps, { request, reply, list: 'Peers', filters }, async function* (signal) {
+    await sendRecords(deps, { request, reply, list: 'Peers', filters }, async function* (signal) {
       const found = await index.peer(peer, { signal })
       if (found) yield peerRecord(found)
     })
     return reply
   })
-  app.get<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => giveIpns(deps, request, reply))
-  app.put<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => takeIpns(deps, request, reply))
+  app.get<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => getIpns(deps, request, reply))
+  app.put<{ Params: { name: string } }>('/routing/v1/ipns/:name', (request, reply) => putIpns(deps, request, reply))
 }
 
-interface Asked {
+interface RecordsRequest {
   request: FastifyRequest
   reply: FastifyReply
   list: 'Providers' | 'Peers'
   filters: Filters
 }
 
-// The head waits for the first record: how long an answer may be kept depends on whether it has any.
-async function giveRecords(
+// Sends the records as JSON or NDJSON. The headers wait for the first, because an empty result is cached for less time.
+async function sendRecords(
   { clock }: RoutingDeps,
-  { request, reply, list, filters }: Asked,
+  { request, reply, list, filters }: RecordsRequest,
   find: (signal: AbortSignal) => AsyncGenerator<PeerRecord>,
 ): Promise<void> {
   const gone = new AbortController()
@@ -80,7 +81,12 @@ async function giveRecords(
   const first = await records.next()
   const isStream = accepts(request, lines)
   reply.header('content-type', isStream ? lines : json)
-  keepFor(reply, clock, first.done ? times.routingEmptyFreshMs : times.routingFreshMs, times.routingStaleMs)
+  setCacheHeaders(
+    reply,
+    clock,
+    first.done ? httpTimes.routingEmptyFreshMs : httpTimes.routingFreshMs,
+    httpTimes.routingStaleMs,
+  )
   if (!isStream) {
     const all = first.done ? [] : [first.value, ...(await Array.fromAsync(records))]
     await reply.send(Buffer.from(JSON.stringify({ [list]: all })))
@@ -94,16 +100,16 @@ async function giveRecords(
       if (!raw.write(`${JSON.stringify(next.value)}\n`)) await drained(raw, gone.signal)
     raw.end()
   } catch {
-    // The head is long gone: what has been found is told, and the stream breaks instead of looking whole.
+    // The status has already been sent. Break the connection, so that a partial result does not look complete.
     raw.destroy()
   }
 }
 
-/** Each peer once, as the filters want it. */
+/** Filters the records and removes duplicates, yielding at most `limits.hubRecordsMax` peers. */
 async function* wanted(records: AsyncGenerator<PeerRecord>, filters: Filters): AsyncGenerator<PeerRecord> {
   const given = new Map<string, number>()
   for await (const record of records) {
-    // The same peer comes again by another way, and is told again only when its addresses are known by then.
+    // Several sources may report one peer. Repeat it only if the earlier record had no addresses and this one does.
     const known = given.get(record.ID)
     if (known !== undefined && (known > 0 || record.Addrs.length === 0)) continue
     const passed = filtered(record, filters)
@@ -114,7 +120,7 @@ async function* wanted(records: AsyncGenerator<PeerRecord>, filters: Filters): A
   }
 }
 
-async function giveIpns(
+async function getIpns(
   { index, clock }: RoutingDeps,
   request: FastifyRequest<{ Params: { name: string } }>,
   reply: FastifyReply,
@@ -124,19 +130,19 @@ async function giveIpns(
   if (!accepts(request, ipnsRecord)) return refuse(reply, 406, `ask again with 'Accept: ${ipnsRecord}'`)
   const record = await index.ipns(name)
   if (!record) {
-    keepFor(reply, clock, times.routingEmptyFreshMs, times.routingEmptyFreshMs)
+    setCacheHeaders(reply, clock, httpTimes.routingEmptyFreshMs, httpTimes.routingEmptyFreshMs)
     return reply.type('text/plain; charset=utf-8').send('no record of this name was found')
   }
   const untilMs = Number(record.validUntilNs / 1_000_000n)
   const leftMs = Math.max(0, untilMs - clock.nowMs())
-  keepFor(reply, clock, Math.min(times.ipnsFreshMs, leftMs), leftMs)
+  setCacheHeaders(reply, clock, Math.min(times.ipnsFreshMs, leftMs), leftMs)
   reply.header('etag', `"${createHash('sha256').update(record.bytes).digest('base64url')}"`)
-  // A record may be valid for longer than there are dates.
+  // A record's expiry can be beyond the range of `Date`.
   if (untilMs <= 8.64e15) reply.header('expires', new Date(untilMs).toUTCString())
   return reply.type(ipnsRecord).send(Buffer.from(record.bytes))
 }
 
-async function takeIpns(
+async function putIpns(
   { index }: RoutingDeps,
   request: FastifyRequest<{ Params: { name: string } }>,
   reply: FastifyReply,
@@ -154,23 +160,23 @@ async function takeIpns(
   }
 }
 
-/** An answer that says what was wrong with the question. */
+/** Replies with a REQUEST_INVALID error. */
 export function refuse(reply: FastifyReply, status: number, message: string): FastifyReply {
   return reply.status(status).send({ error: { code: 'REQUEST_INVALID', message } })
 }
 
-function keepFor(reply: FastifyReply, clock: Clock, freshMs: number, staleMs: number): void {
+function setCacheHeaders(reply: FastifyReply, clock: Clock, freshMs: number, staleMs: number): void {
   const [fresh, stale] = [Math.floor(freshMs / 1000), Math.floor(staleMs / 1000)]
-  // What is told to holders of a token is nothing for caches that others share.
-  const who = reply.request.headers.authorization === undefined ? 'public' : 'private'
+  // Shared caches must not store responses to authenticated requests.
+  const visibility = reply.request.headers.authorization === undefined ? 'public' : 'private'
   reply.headers({
-    'cache-control': `${who}, max-age=${fresh}, stale-while-revalidate=${stale}, stale-if-error=${stale}`,
+    'cache-control': `${visibility}, max-age=${fresh}, stale-while-revalidate=${stale}, stale-if-error=${stale}`,
     'last-modified': new Date(clock.nowMs()).toUTCString(),
     vary: 'Accept',
   })
 }
 
-// Members serve Bitswap to each other, and so does whoever answered that it has the block.
+// Bitswap support is known for cluster members, and for peers that replied that they have the block.
 function providerRecord({ peer, addresses, via }: Provider): PeerRecord {
   const isKnown = via === 'own' || via === 'ring' || via === 'peers'
   return { Schema: 'peer', ID: peer, Addrs: addresses, Protocols: isKnown ? [bitswap] : [] }

@@ -1,21 +1,21 @@
-// The HTTP API of a running peer, which the commands and the page talk to. It listens on loopback only (in a container, if asked, where
-// its port can be published), wants a bearer token, and refuses requests whose Host or Origin is neither its own nor
-// that of a configured proxy, so that no web page can reach it through a browser.
+// The HTTP API of a running peer, used by the CLI and the page. It listens only on loopback, unless `published` is set
+// for a container, and requires a bearer token. It refuses any Host or Origin other than its own or a configured
+// proxy's, so that other web sites cannot reach it through a browser.
 import type { RequestListener } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
-import { named } from '../../api/operation.ts'
+import { listOperations } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
-import { limits } from '../../core/limits.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
-import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
+import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
 import { isFileRequest, serveFiles } from './files.ts'
 import { ForeignProtocols, foreignRootOf } from './foreign.ts'
 import { entranceOf, type HostSettings } from './hosts.ts'
 import { legacyRoutes } from './legacy.ts'
+import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
 import { metricsOf, metricsText } from './metrics.ts'
 import { openApi } from './openapi.ts'
@@ -26,31 +26,31 @@ import { routeRouting } from './routing.ts'
 export interface ApiServer extends AsyncDisposable {
   /** `http://127.0.0.1:5101` */
   readonly address: string
-  /** From now on, requests to the host name of links go to this listener. */
+  /** Sets the handler for requests to the host name that serves links. */
   serveLinks(answer: RequestListener): void
 }
 
 export interface ApiServerOptions {
   host: string
   port: number
-  /** Listen on all addresses, as a container must whose port is published on loopback. Token and Host are checked as ever. */
+  /** Listen on all addresses, which a container needs to publish its port. Token and Host are still checked. */
   published?: boolean
   token: string
   version: string
-  /** What `/routing/v1` answers from; without it there is no such path. */
+  /** The data source of `/routing/v1`. Without it, those routes are not served. */
   index?: RoutingIndex
   /** Without it there is no page. */
   page?: PageDeps
   /** Without it there is no `/api/v0` and no `/pins`. */
   rpc?: Rpc
-  /** The settings in force. Without them, only loopback names are answered. */
+  /** Returns the current settings for allowed hosts. Without it, only loopback host names are accepted. */
   hosts?: () => HostSettings
 }
 
-/** Starts the API of a peer. Throws NodeError ADDRESS_IN_USE. */
+/** Starts the API of a peer. Throws API_FAILED if it cannot listen. */
 export async function openApiServer(peer: Peer, options: ApiServerOptions): Promise<ApiServer> {
   const app = Fastify({
-    bodyLimit: limits.apiBodyBytesMax,
+    bodyLimit: httpLimits.apiBodyBytesMax,
     forceCloseConnections: true,
     routerOptions: { maxParamLength: 1_000 },
     schemaController: noSchemas,
@@ -79,7 +79,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
     return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
   })
   app.get('/api/v1/openapi.json', async () => openApi(options.version))
-  serveOperations(app, () => peer, [...named(operations), ...legacyRoutes])
+  serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
   serveEvents(app, () => peer)
   serveFiles(app, () => peer)
   if (options.page) servePage(app, options.page)
@@ -104,12 +104,15 @@ interface GuardOptions extends Pick<ApiServerOptions, 'token' | 'page' | 'rpc'> 
   links: () => RequestListener | undefined
 }
 
-/** A proxy is configured for the page. It does not also publish the metrics, or the protocols that take access keys. */
+/**
+ * Checks the host and credentials of every request. A reverse proxy is meant for the page: through it, metrics need
+ * credentials, and Kubo's RPC and the Pinning Service API are refused.
+ */
 function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOptions): void {
   const foreign = rpc && new ForeignProtocols(rpc, token)
   app.addHook('onRequest', async (request, reply) => {
     const { kind, refusal } = entranceOf(request.headers, hosts())
-    // nginx would hold back events and progress, and spool downloads to its disk.
+    // Turn off nginx's buffering, which would delay events and progress, and spool downloads to its disk.
     if (kind !== 'local') reply.raw.setHeader('x-accel-buffering', 'no')
     if (kind === 'links') {
       const answer = links()

@@ -32,7 +32,7 @@ export function readQuantities(
 
 function readTime(text: string, kind: Direction | 'duration', nowMs: number): number {
   const value = normalizeValue(text)
-  // The field's name says milliseconds, and the command line says seconds.
+  // A bare number is ambiguous: the field's name implies milliseconds, but the command line reads seconds.
   if (/^\d+([.,]\d+)?$/.test(value))
     throw new Error(`'${value}' needs a unit: for seconds write ${value}s, for days write ${value}d`)
   return kind === 'duration' ? parseTime(text) : parseMoment(text, kind, nowMs)

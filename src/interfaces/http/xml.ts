@@ -30,7 +30,7 @@ const xmlnsNamespace = 'http://www.w3.org/2000/xmlns/'
 /** Characters that XML 1.0 cannot carry, not even as references. */
 const forbidden = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu
 
-/** Reads no further than the limit. Undefined for an empty body. Throws XmlError, and what `body` throws. */
+/** Reads and parses a body of at most `bytesMax`. Undefined if it is empty. Throws XmlError, or the error of `body`. */
 export async function readXml(body: AsyncIterable<Uint8Array>, limits: XmlLimits): Promise<XmlElement | undefined> {
   const chunks: Uint8Array[] = []
   let sizeBytes = 0
@@ -127,7 +127,7 @@ export function textOf(parent: XmlElement): string {
   return parent.children.filter((child) => typeof child === 'string').join('')
 }
 
-/** Finished XML. The writer escapes everything else. */
+/** Serialized XML. `element` inserts it unchanged, whereas it escapes strings. */
 export interface Markup {
   readonly xml: string
 }

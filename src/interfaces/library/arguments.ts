@@ -1,5 +1,6 @@
-// Reads the arguments of a call by its declaration, before anything changes. The result is a plain copy with only the declared options,
-// so getters, prototypes and later changes of the caller's objects have no effect.
+// Validates the arguments of a library call against its declaration, before the call has any effect. The result is a
+// plain copy with only the declared options, so getters, prototypes and later changes to the caller's objects do not
+// matter.
 
 import { isDate } from 'node:util/types'
 import { CID } from 'multiformats/cid'
@@ -16,7 +17,7 @@ import { isOptions, type Options } from './options.ts'
 
 class ArgumentError extends CodedError<ErrorCode> {}
 
-/** Arguments that have a more specific code than REQUEST_INVALID. */
+/** Error codes by argument name, for those whose invalid values have a more specific code than REQUEST_INVALID. */
 const codes: Record<string, ErrorCode> = {
   copies: 'COPIES_INVALID',
   r: 'LEVEL_INVALID',
@@ -35,7 +36,10 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
   value: (value) => value,
 }
 
-/** Options may stand in the place of optional arguments. Throws REQUEST_INVALID. */
+/**
+ * Separates positional arguments from the options, which may follow at once if optional arguments are omitted. Throws
+ * REQUEST_INVALID.
+ */
 export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
   const fields = Object.values(positional.fields)
   const last = given.length - 1
@@ -65,20 +69,20 @@ export function readFields(fields: Fields, given: Options): Options {
 }
 
 function read(schema: Schema, value: unknown, name: string): unknown {
-  // A choice decides too much to be taken from a null.
+  // Null counts as omitted, except for an enum: a choice such as a role is too important to default by accident.
   if ((value === undefined || (value === null && !schema.enum)) && mayBeOmitted(schema)) return undefined
   const choices = (schema.anyOf as Schema[] | undefined) ?? [schema]
   const { items, properties } = choices.find(({ type }) => type === (Array.isArray(value) ? 'array' : 'object')) ?? {}
   if (items) return Array.from(value as unknown[], (item) => read(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
   if (name === 'ref' && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
-  // An unset variable must not stand for the working directory.
+  // An empty path, as from an unset variable, must not resolve to the working directory.
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
-  // The times of files have fractions.
+  // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.
   const isTime =
     name.endsWith('Ms') && (typeof value === 'number' || (isDate(value) && schema['x-text'] !== 'duration'))
   const plain = isTime ? Math.floor(Number(value)) : value
-  // Unlike a request, a program can give a relative path, Infinity for no limit, and any number of results.
+  // Unlike an HTTP request, a library call may give a relative path, Infinity for no limit, and any number of results.
   const lenient = { ...schema, format: undefined, ...(name === 'most' && { minimum: 0, maximum: undefined }) }
   const fault = faultOf(lenient, plain === Infinity ? Number.MAX_SAFE_INTEGER : plain, name)
   if (fault !== undefined)
@@ -86,7 +90,7 @@ function read(schema: Schema, value: unknown, name: string): unknown {
   return plain
 }
 
-/** Accepts the CIDs of any copy of multiformats. Throws REQUEST_INVALID. */
+/** Copies a CID, which may come from the application's own version of multiformats. Throws REQUEST_INVALID. */
 export function cidFrom(value: unknown, what: string): CID {
   try {
     return CID.decode(new Uint8Array(CID.asCID(value)!.bytes))
@@ -99,11 +103,11 @@ function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIt
   const entryFrom = (entry: unknown): MemoryEntry => {
     const { path, content } = Object(entry) as { path: unknown; content: unknown }
     if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
-    // Missing content alone is more likely a mistake than a directory.
+    // A directory needs the trailing slash: without it, missing content is more likely a mistake.
     if (path.endsWith('/') && content === undefined) return { path: path.slice(0, -1), content }
     return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
   }
-  // A list is checked and copied at once.
+  // An array is validated and copied immediately; other iterables as they are read.
   const listed = Array.isArray(value) ? Array.from(value, entryFrom) : undefined
   const items = itemsFrom(value, what, signal)
   return (async function* () {

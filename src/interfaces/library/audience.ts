@@ -1,4 +1,5 @@
-// Who takes part in an application's topics and protocols: everybody in the open network, and admins and members in a private one.
+// Decides which peers may use an application's topics and protocols: all peers in the open network, and only admins and
+// members in a private one.
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { requireMember } from '../../peer/node/membership.ts'
@@ -10,13 +11,13 @@ export function isPrivate({ host }: Online): boolean {
 }
 
 /** Throws NO_MEMBER on a hub, and ROLE_REFUSED on a storage machine. */
-export function requireTakingPart(online: Online): Online {
+export function requireParticipant(online: Online): Online {
   if (isPrivate(online)) requireMember(online.components)
   refuseOnStorage(online)
   return online
 }
 
-/** Roles change, so this is asked for every message. */
+/** Whether this peer may exchange application data with `peer`. Checked for every message, since roles can change. */
 export function mayTalkTo(online: Online, peer: PeerId): boolean {
   const { members, circles } = online.components
   const state = circles.readable.membership.member(peer)?.state

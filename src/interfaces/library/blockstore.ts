@@ -1,16 +1,16 @@
-// The store as a blockstore of IPFS libraries. A block that is put is verified and durable, and is kept as a loose block
-// (src/content/store/loose-blocks.ts). One that is missing is fetched as `cat` would fetch it.
+// Adapts the store to the blockstore interface of IPFS libraries. `put` verifies a block and stores it durably as a
+// loose block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
 import { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { readAtMost } from '../../content/files/pull.ts'
+import { StoreError } from '../../content/store/errors.ts'
 import { Block, CoreError, isPrivateBlock } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
-import { readAtMost } from '../../content/files/pull.ts'
 import { NodeError } from '../../peer/home/errors.ts'
-import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
 import type { RpcDeps } from '../../peer/kubo/deps.ts'
-import { StoreError } from '../../content/store/errors.ts'
+import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
 import { cidFrom } from './arguments.ts'
 import { blockFrom } from './bytes.ts'
 
@@ -19,7 +19,7 @@ interface Options {
   offline?: boolean | undefined
 }
 
-/** Writes in flight share their commits. */
+/** The concurrency of `putMany` and `deleteMany`. Concurrent writes are committed together. */
 const writesAtOnce = 64
 
 /** IPFS libraries recognize a missing block by this name. */
@@ -94,7 +94,7 @@ export class Blocks {
     })
   }
 
-  /** The library adds the bytes, since reading each is a call of its own. */
+  /** Yields only the CIDs. peer.ts adds the bytes, because reading each block is a separate library call. */
   async *getMany(cids: AsyncIterable<unknown>): AsyncGenerator<CID> {
     refuseOnStorage(this.#deps.needOnline())
     for await (const cid of cids) yield cidFrom(cid, 'each of cids')
@@ -114,10 +114,10 @@ export class Blocks {
     })
   }
 
-  /** Deletions share a later collection, which runs now if an answer depends on it. */
+  /** Runs a garbage collection now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
   async #finishDeleting(cid: CID | undefined, signal: AbortSignal): Promise<void> {
     const { store, operations, environment } = this.#deps
-    // One that is running may have begun before the deletion.
+    // Two rounds, because a collection that is already running may have begun before the deletion.
     for (let round = 0; round < 2 && store.loose.awaitsCollection(cid); round++) {
       this.#collecting ??= operations
         .run({}, (signal) => environment.withReserve(() => store.gc({ signal })))
@@ -128,7 +128,10 @@ export class Blocks {
     }
   }
 
-  /** Throws STORE_FULL. A capacity of 0 only means that nothing is stored for others. */
+  /**
+   * Reserves capacity for a block, or throws STORE_FULL. A capacity of 0 sets no limit here: it only means that nothing
+   * is stored for others.
+   */
   async #reserve(bytes: number, signal: AbortSignal): Promise<Disposable> {
     const { store, peer } = this.#deps
     const { capacity } = peer.settings
@@ -148,7 +151,7 @@ export class Blocks {
     }
   }
 
-  /** There is nobody to ask and nobody to expect, so a search would only wait for its deadline. */
+  /** True if no other peer is connected or expected to connect, so that a search would only wait for its deadline. */
   #isAlone(): boolean {
     const { host, components } = this.#deps.needOnline()
     const { bootstrap, hubs, network, mdns } = this.#deps.peer.settings
@@ -157,21 +160,21 @@ export class Blocks {
   }
 }
 
-/** Starts the work as items come, and yields the results in their order. */
+/** Runs `work` concurrently on items as they arrive, and yields the results in input order. */
 async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) => Promise<T>): AsyncGenerator<T> {
   const running: Promise<T>[] = []
   const iterator = items[Symbol.asyncIterator]()
   let next = iterator.next()
   try {
     for (;;) {
-      // A source may wait for a result before it gives more.
+      // Also wait for the oldest result, because the source may need it before it yields the next item.
       const finished = running.slice(0, 1).map((oldest) => oldest.then(() => undefined))
       const item = await Promise.race(running.length < writesAtOnce ? [...finished, next] : finished)
       if (item?.done) break
       if (item) {
         running.push(work(item.value))
         next = iterator.next()
-        // Their failures are thrown when their turn comes.
+        // Prevent unhandled rejections. A failure is thrown later, when its promise is awaited.
         void Promise.allSettled([running.at(-1), next])
       } else yield await running.shift()!
     }

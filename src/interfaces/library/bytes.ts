@@ -1,5 +1,6 @@
-// Bytes and streams at the border of the library. They are copied in both directions, so an application may change, reuse or transfer
-// any buffer. Values are recognized by their behavior, since they may come from another realm or a polyfill.
+// Converts the bytes and streams that pass between an application and the library. They are copied in both directions,
+// so an application may change, reuse or transfer any buffer. Types are recognized without `instanceof`, since values
+// may come from another realm or a polyfill.
 import { isReadable, Readable } from 'node:stream'
 import { isAnyArrayBuffer } from 'node:util/types'
 import { abortable } from '../../base/abort.ts'
@@ -38,7 +39,7 @@ export function contentFrom(value: unknown, what: string, signal: AbortSignal): 
   return encoded(itemsFrom(source, what, signal), what)
 }
 
-/** The same for a block, which may also be a list of chunks. */
+/** Like `contentFrom`, for a block, which may also be a list of chunks. */
 export function blockFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
   return isChunk(value) ? contentFrom(value, what, signal) : encoded(itemsFrom(value, what, signal), what)
 }
@@ -48,7 +49,7 @@ async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
-  // A chunk of text may end between the two halves of a character.
+  // A chunk of text may end in the middle of a surrogate pair.
   let half = ''
   for await (const chunk of chunks) {
     const text: string = half + (typeof chunk === 'string' ? chunk : '')
@@ -59,10 +60,13 @@ async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGene
   if (half) yield Buffer.from(half)
 }
 
-/** Sources that can be read only once. A second call, such as a retry, would find them empty and store that. */
+/**
+ * Single-use sources that have been read. A second call, such as a retry, would find them empty and store an empty
+ * file.
+ */
 const consumed = new WeakSet<object>()
 
-/** The items of an iterable. A source that hangs does not outlast the signal. Throws REQUEST_INVALID. */
+/** Iterates over `value`. The signal aborts a read even if the source hangs. Throws REQUEST_INVALID. */
 export function itemsFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<unknown> {
   const protocol = [Symbol.asyncIterator, Symbol.iterator].find((name) => hasMethod(value, name))
   if (!protocol || isChunk(value)) throw wrongArgument(what, 'iterable', value)
@@ -76,7 +80,7 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
   }
   requireUnread()
   holdErrors(stream)
-  // It would lose chunks until reading begins.
+  // A flowing stream would lose chunks before reading begins.
   if (stream?.readableFlowing) stream.pause()
   return (async function* () {
     requireUnread()
@@ -86,15 +90,15 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
     try {
       for (let item = await next(); !item.done; item = await next()) yield item.value
     } finally {
-      // Not awaited: a source that hangs would not answer this either.
+      // Not awaited: if the source hangs, its `return` would hang too.
       Promise.try(async () => iterator.return?.()).catch(() => {})
-      // Destroying an HTTP request would also take the socket for its answer.
+      // Destroying an HTTP request would also close the socket that its response needs.
       if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
     }
   })()
 }
 
-/** The stream's own iterator cancels only after a pending read. */
+/** An iterator that cancels the stream immediately. The stream's own iterator would first wait for a pending read. */
 function readerOf(stream: ReadableStream): { next(): Promise<IteratorResult<unknown>>; return(): Promise<void> } {
   const reader = stream.getReader()
   return { next: () => reader.read(), return: () => reader.cancel().finally(() => reader.releaseLock()) }
@@ -106,7 +110,10 @@ function nodeStreamIn(value: unknown): Readable | undefined {
 
 const ignore = (): void => {}
 
-/** A Node.js stream that fails before it is read would crash the process; reading it reports the failure. Takes any argument. */
+/**
+ * Adds an error listener to any Node.js streams in `value`, which may be any argument. Without one, a stream that fails
+ * before it is read would crash the process. Reading it still reports the failure.
+ */
 export function holdErrors(value: unknown): void {
   const candidates = Array.isArray(value) ? value.map((entry) => entry?.content ?? entry?.bytes) : [value]
   for (const candidate of candidates) nodeStreamIn(candidate)?.on('error', ignore)

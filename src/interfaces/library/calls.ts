@@ -1,5 +1,5 @@
-// The calls that an application has under way. Each ends with its caller's signal and with the peer, also if nobody reads its iterator
-// any more. An iterator that is cut short throws at its next read.
+// Tracks an application's running library calls. A call is aborted when its caller's signal aborts or the peer closes,
+// even if its iterator is no longer being read. An aborted iterator throws at its next read.
 
 import type { LongOptions, Operation } from '../../api/operation.ts'
 import type { Fields } from '../../api/schema.ts'
@@ -12,22 +12,24 @@ import type { Options } from './options.ts'
 type Method = (...given: unknown[]) => unknown
 type Copy = (result: unknown) => unknown
 
-/** The caller has left an iterator, which is no error. */
+/** The abort reason when the caller closes or drops an iterator. It is not reported as an error. */
 const returned = new DOMException('the iterator was closed', 'AbortError')
 
-const abandoned = new FinalizationRegistry<Call>((call) => call.abort(returned))
+const abandoned = new FinalizationRegistry<LibraryCall>((call) => call.abort(returned))
 
 export class Calls {
-  readonly #running = new Set<Call>()
+  readonly #running = new Set<LibraryCall>()
   #closed: Error | undefined
 
-  /** `copy` separates a result from the peer's own state. */
+  /**
+   * Wraps `method` as a validated, abortable call. `copy` clones each result, so that it shares no state with the peer.
+   */
   expose(operation: Operation, method: Method, copy: Copy): Method {
     return (...given) => {
-      const call = new Call(this)
+      const call = new LibraryCall(this)
       const start = call.prepare(operation, method, given)
       if (operation.gives === 'one') return call.answer(start, copy)
-      return handOut(call, call.iterate(start, operation.gives, copy))
+      return abortOnReturn(call, call.iterate(start, operation.gives, copy))
     }
   }
 
@@ -39,8 +41,8 @@ export class Calls {
     if (this.#closed) throw this.#closed
   }
 
-  /** Returns the function that ends it. */
-  begin(call: Call): () => void {
+  /** Registers a running call, and returns the function that unregisters it. */
+  begin(call: LibraryCall): () => void {
     this.requireOpen()
     this.#running.add(call)
     return () => this.#running.delete(call)
@@ -52,8 +54,11 @@ export class Calls {
   }
 }
 
-/** A generator's own `return` would wait for a pending read, and does nothing before the first one. */
-function handOut(call: Call, generator: AsyncGenerator<unknown>): AsyncGenerator<unknown> {
+/**
+ * Aborts the call when the generator is closed or garbage-collected. A generator's own `return` would wait for a
+ * pending read, and runs no cleanup if reading has not begun.
+ */
+function abortOnReturn(call: LibraryCall, generator: AsyncGenerator<unknown>): AsyncGenerator<unknown> {
   const finish = generator.return.bind(generator)
   generator.return = (value) => {
     call.abort(returned)
@@ -63,7 +68,7 @@ function handOut(call: Call, generator: AsyncGenerator<unknown>): AsyncGenerator
   return generator
 }
 
-class Call {
+class LibraryCall {
   readonly #calls: Calls
   readonly #controller = new AbortController()
   #detachers: (() => void)[] = []
@@ -74,7 +79,7 @@ class Call {
     this.#calls = calls
   }
 
-  /** Reads the arguments now. What is wrong with them is thrown by the returned function, which starts the work. */
+  /** Reads the arguments now, and returns a function that starts the work, or throws if they were invalid. */
   prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
     const { signal } = this.#controller
     try {
@@ -100,7 +105,7 @@ class Call {
     try {
       return copy(await start())
     } catch (error) {
-      // An error of our own may say how far the work has come.
+      // Prefer a potluck error to the abort reason, because it may say how much of the work was done.
       if (!(error instanceof CodedError)) this.#controller.signal.throwIfAborted()
       throw error
     } finally {
@@ -108,7 +113,7 @@ class Call {
     }
   }
 
-  /** A watch begins now, and everything else at the first read. */
+  /** A watch starts immediately; other iterators start at their first read. */
   iterate(start: () => unknown, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
     const next = async (): Promise<IteratorResult<unknown>> => {
       this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()
@@ -125,7 +130,7 @@ class Call {
     this.#release()
   }
 
-  /** Without `copy` the results are chunks. A byte stream refuses an empty one. */
+  /** Without `copy` the results are chunks of bytes. Empty chunks are skipped, because web byte streams reject them. */
   async *#results(
     first: Promise<IteratorResult<unknown>> | undefined,
     next: () => Promise<IteratorResult<unknown>>,
@@ -152,7 +157,10 @@ class Call {
     this.#released ??= Promise.try(() => this.#iterator?.return?.()).catch(() => {})
   }
 
-  /** A listener that fails ends its own call, and not the timer or transaction that reported the progress. */
+  /**
+   * Wraps the `onProgress` option, so that a listener that throws aborts its own call, and not the timer or transaction
+   * that reported the progress.
+   */
   #progressOf(options: Options): Pick<LongOptions, 'onProgress'> {
     const { onProgress } = options
     if (!onProgress) return {}
@@ -171,7 +179,7 @@ export function signalFrom(value: unknown): AbortSignal | undefined {
   throw wrongArgument('signal', 'an AbortSignal', value)
 }
 
-/** Calls back at once if it has aborted already. The returned function stops listening. */
+/** Calls `abort` when the signal aborts, or at once if it already has. The returned function stops listening. */
 export function onAbort(signal: AbortSignal, abort: (error: unknown) => void): () => void {
   const listener = (): void => abort(abortErrorOf(signal.reason))
   if (signal.aborted) listener()

@@ -20,8 +20,8 @@ class CancelledError extends CodedError<CancellationCode> {}
 const reasons = new WeakMap<object, boolean>()
 
 /**
- * What a call throws when its signal aborts. It is the reason itself, which callers compare by identity. A standard one gets a code
- * in place of its legacy number; a reason of the caller's own stays as it is.
+ * Returns the error that a call throws when its signal aborts. That is the abort reason itself, because callers compare
+ * it by identity. A DOMException gets a potluck code in place of its legacy numeric one; other reasons are unchanged.
  */
 export function abortErrorOf(reason: unknown = new DOMException('This operation was aborted', 'AbortError')): unknown {
   if (typeof reason !== 'object' || reason === null || reasons.has(reason)) return reason

@@ -1,5 +1,5 @@
-// Opens and closes a peer inside an application, with the listeners that the application has asked for. Those that only config.json
-// names belong to `potluck start`.
+// Opens and closes a peer inside an application, with the listeners that the application's options ask for. Listeners
+// that are set only in config.json are opened by `potluck start`, and not here.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -31,7 +31,7 @@ interface Opened {
   scope: Scope
 }
 
-/** By a function of the peer, which a proxy or a copy of it has too. */
+/** Keyed by the peer's `identity` function, so that a proxy or a shallow copy of the peer is found too. */
 const opened = new WeakMap<Peer['identity'], Opened>()
 
 export async function open(options: Options): Promise<Peer> {
@@ -62,7 +62,7 @@ function handOver(parts: Opened, log: Log): Peer {
   }
   const peer = publicPeer(local, calls, close)
   const warn = (error: unknown): void => log.warn(`the peer did not close cleanly: ${sentenceOf(error)}`)
-  // Over HTTP, the answer to `stop` must leave before the listener closes.
+  // Not awaited: the HTTP response to `stop` must be sent before the listener closes.
   local.shutDown = async () => void Promise.try(peer.shutDown).catch(warn)
   void local.rpc.deps.store.homeGone.then((why) => calls.close(why))
   local.ended.then(close).catch(warn)
@@ -81,7 +81,8 @@ export async function serve(protocol: Protocol, peer: unknown, options: Options)
   const { local, calls, scope } = partsOf(peer)
   calls.requireOpen()
   const address = parseSetting(protocol, options.address, protocol === 's3' ? 'serveS3' : 'serveWebdav') as string
-  // Programs for earlier releases, in which the setting opened nothing, may give the same address twice.
+  // Reuse a listener that `createPeer` opened at this address. In earlier potluck versions the setting opened none, so
+  // a program may pass the same address to both functions.
   const served = address === local.settings[protocol] && !address.endsWith(':0') && local.page.protocols[protocol]
   if (served) return { address: served, [Symbol.asyncDispose]: async () => {} }
   await using opening = new Scope()
@@ -95,11 +96,11 @@ async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise
   await openProtocols(deps, given, given)
   if (deps.peer.settings.hub && (given.hub || given.routing))
     await openHubIndex(deps).catch((error: unknown) => {
-      // Several hubs of one machine cannot all have the default port, and relay without it.
+      // Only one hub on a machine can have the default port. The others can still relay without the routing API.
       if (given.routing) throw error
       deps.log.warn(sentenceOf(error))
     })
-  // Links are part of the gateway.
+  // The gateway serves links, so `links.home` needs one.
   await openServers(deps, { ...(given['links.home'] && { gateway: freePort }), ...given })
 }
 
@@ -116,7 +117,7 @@ async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Hom
   return new Home(path)
 }
 
-/** Settings may be inherited or be getters. Throws CONFIG_INVALID. */
+/** Extracts and validates the settings in `options`, including inherited ones and getters. Throws CONFIG_INVALID. */
 function settingsFrom(options: Options, log: Log): Partial<Config> {
   const settings: Options = {}
   for (const key of new Set([...Object.keys(options), ...Object.keys(configKeys)]).difference(ownOptions)) {
@@ -129,7 +130,10 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
   return settings
 }
 
-/** A logger may lack levels, need its `this`, or fail. None of that may reach the peer's background work. */
+/**
+ * Wraps the application's logger, which may lack levels, need its `this`, or throw. None of that may break the peer's
+ * background work.
+ */
 function logFrom(log: unknown): Log {
   if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
   const at = (level: LogLevel) => (sentence: string) => {

@@ -1,8 +1,9 @@
-// The object that an application holds, built from the table of operations. Its methods need no `this`, and it leads to none of
-// the peer's components.
+// Builds the peer object that an application gets, from the table of operations. Its methods need no `this`, and it
+// exposes none of the peer's internal components.
 import type { CID } from 'multiformats/cid'
+import type { CatOptions } from '../../api/content.ts'
 import { libraryOperations } from '../../api/library.ts'
-import { named } from '../../api/operation.ts'
+import { listOperations } from '../../api/operation.ts'
 import type { MemoryEntry } from '../../content/files/add/add-entries.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Blocks } from './blockstore.ts'
@@ -20,6 +21,8 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
   const protocols = new Protocols(deps)
   const peer = exposeAll(local, calls, {
     addAll: (directory: AsyncIterable<MemoryEntry>, options: AddAllOptions) => local.add({ directory }, options),
+    // Each chunk is copied for the application before the next is read, so the store can reuse its memory.
+    cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
     dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
     blockstore: new Blocks(deps),
     topics: new Topics(deps),
@@ -47,10 +50,13 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
   })
 }
 
-/** `own` has the methods that differ from the local peer's. They return nothing that the peer keeps. */
+/**
+ * Wraps every operation as a library call. Methods in `own` replace those of `local`; their results share no state with
+ * the peer, and so are not cloned.
+ */
 function exposeAll(local: LocalPeer, calls: Calls, own: Group): Peer {
   const peer: Group = {}
-  for (const { name, operation } of named(libraryOperations)) {
+  for (const { name, operation } of listOperations(libraryOperations)) {
     const isOwn = Object.hasOwn(own, name[0]!)
     let [group, owner] = [peer, isOwn ? own : (local as unknown as Group)]
     for (const key of name.slice(0, -1)) {

@@ -1,16 +1,16 @@
-// An application's own protocols: libp2p streams as pairs of web streams, with backpressure in both directions. Noise has authenticated
-// the other side. A stream that breaks never looks like one that has ended.
+// An application's own protocols: libp2p streams as pairs of web streams, with backpressure in both directions. The
+// Noise handshake has authenticated the remote peer. A broken stream always fails; it never appears to end normally.
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { TurnsByKey } from '../../base/turns.ts'
 import { membersOnly } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import { NetError } from '../../network/p2p/errors.ts'
-import type { Belonging } from '../../peer/node/online-lifecycle.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Online, OnlineDeps } from '../../peer/node/online.ts'
-import { isPrivate, requireMayTalkTo, requireTakingPart } from './audience.ts'
+import type { OnlineLifecycle } from '../../peer/node/online-lifecycle.ts'
+import { isPrivate, requireMayTalkTo, requireParticipant } from './audience.ts'
 import { bytesFrom } from './bytes.ts'
 import { wrongArgument } from './errors.ts'
 import type { ProtocolStream } from './types.ts'
@@ -19,7 +19,7 @@ const protocolLimits = {
   /** All IDs must fit into libp2p's identify message of 8 KiB, beside potluck's own and the addresses. */
   idCharactersMax: 100,
   handlersMax: 32,
-  /** Of one protocol, to one peer. */
+  /** The maximum number of open streams per protocol and remote peer. */
   streamsMax: 64,
 }
 
@@ -29,14 +29,14 @@ type Handler = (stream: ProtocolStream) => unknown
 
 interface ProtocolsDeps extends Pick<OnlineDeps, 'clock' | 'log'> {
   needOnline: () => Online
-  follow: Belonging['follow']
+  follow: OnlineLifecycle['follow']
 }
 
 export class Protocols {
   readonly #deps: ProtocolsDeps
   readonly #handlers = new Map<string, Disposable>()
   readonly #dialing = new Set<{ peer: PeerId; id: string }>()
-  /** A handler is registered only after the one before it has been removed. */
+  /** Serializes changes per protocol ID, so that a handler is registered only after the previous one is removed. */
   readonly #turns = new TurnsByKey<string>()
 
   constructor(deps: ProtocolsDeps) {
@@ -46,7 +46,7 @@ export class Protocols {
   handle(id: string, handler: Handler): Disposable & AsyncDisposable {
     requireId(id)
     if (typeof handler !== 'function') throw wrongArgument('handler', 'a function', handler)
-    requireTakingPart(this.#deps.needOnline())
+    requireParticipant(this.#deps.needOnline())
     if (this.#handlers.has(id)) throw new NodeError('REQUEST_INVALID', `${id} has a handler already`)
     if (this.#handlers.size >= protocolLimits.handlersMax)
       throw new NodeError('REQUESTS_FULL', `a peer can handle at most ${protocolLimits.handlersMax} protocols`)
@@ -67,7 +67,7 @@ export class Protocols {
 
   async dial(peer: PeerId, id: string, { signal }: Abortable): Promise<ProtocolStream> {
     requireId(id)
-    const online = requireTakingPart(this.#deps.needOnline())
+    const online = requireParticipant(this.#deps.needOnline())
     if (peer === online.host.network.self) throw new NetError('DIAL_FAILED', 'a peer cannot dial itself')
     const dial = { peer, id }
     const dialing = this.#dialing
@@ -101,7 +101,8 @@ export class Protocols {
         throw error
       }
     }
-    // A stream ends here a little later than at its dialer, which reports the limit more clearly.
+    // Allow twice the limit: a stream closes here a little later than at the dialer, whose own check gives a clearer
+    // error.
     const streamsMax = 2 * protocolLimits.streamsMax
     const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`${id} is not served: ${sentenceOf(error)}`))
@@ -144,7 +145,7 @@ function streamOf(online: Online, channel: Channel): ProtocolStream {
         if (!pieces) controller.close()
         for (const piece of pieces ?? []) controller.enqueue(new Uint8Array(piece))
       }),
-    // As in TCP, an answer can still be written, and the stream is reset only if more data comes.
+    // As in TCP, this side can still write after it stops reading. The stream is reset only if more data arrives.
     cancel() {
       isCancelled = true
       void (pending ?? channel.read()).then((pieces) => pieces && drop(), drop)
@@ -153,7 +154,7 @@ function streamOf(online: Online, channel: Channel): ProtocolStream {
   const writable = new WritableStream<Uint8Array | string>({
     start(controller) {
       channel.gone.addEventListener('abort', () => controller.error(channel.gone.reason))
-      // `abort` would be called only after a write that is waiting.
+      // Use the signal, because the sink's `abort` method would be called only after a pending write has finished.
       controller.signal.addEventListener('abort', () => queueMicrotask(() => drop(controller.signal.reason)))
     },
     write: (chunk) =>

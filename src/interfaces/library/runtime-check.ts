@@ -1,5 +1,5 @@
-// Stops an old Node.js with one sentence. All static imports of src/index.ts are parsed before this runs, so they must not use newer
-// syntax such as `using`; the rest of the library is loaded later.
+// Throws a one-line error if Node.js is too old. All static imports of src/index.ts are parsed before this runs, so
+// they must not use newer syntax such as `using`; the rest of the library is loaded later.
 const running = process.versions.node
 
 if (Number.parseInt(running, 10) < 24) {

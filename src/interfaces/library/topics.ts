@@ -4,28 +4,28 @@ import { abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import { NetError } from '../../network/p2p/errors.ts'
-import type { Belonging } from '../../peer/node/online-lifecycle.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Online } from '../../peer/node/online.ts'
-import { isPrivate, mayTalkTo, requireTakingPart } from './audience.ts'
+import type { OnlineLifecycle } from '../../peer/node/online-lifecycle.ts'
+import { isPrivate, mayTalkTo, requireParticipant } from './audience.ts'
 import type { TopicMessage } from './types.ts'
 
 const topicLimits = {
   nameBytesMax: 256,
-  /** Messages share a stream with those of the cluster, which must not wait long behind one. */
+  /** Applications share a stream with the cluster's own messages, which a large message would delay. */
   messageBytesMax: 256 * 1024,
-  /** Every connected peer is told of each topic. */
+  /** Limited because each subscribed topic is announced to every connected peer. */
   topicsMax: 256,
-  /** For each subscription. Beyond it the oldest messages are dropped. */
+  /** The buffer size of each subscription. When it is full, the oldest messages are dropped. */
   unreadBytesMax: 4 * 1024 * 1024,
-  /** What a message takes in memory besides its data. */
+  /** The memory that a message uses in addition to its data. */
   overheadBytes: 256,
 }
 
 interface TopicsDeps {
   needOnline: () => Online
-  follow: Belonging['follow']
+  follow: OnlineLifecycle['follow']
 }
 
 export class Topics {
@@ -38,7 +38,7 @@ export class Topics {
 
   async publish(topic: string, data: Uint8Array): Promise<{ recipients: number }> {
     requireTopic(topic)
-    const online = requireTakingPart(this.#deps.needOnline())
+    const online = requireParticipant(this.#deps.needOnline())
     if (data.byteLength > topicLimits.messageBytesMax)
       throw new NetError(
         'GOSSIP_TOO_LARGE',
@@ -49,7 +49,7 @@ export class Topics {
 
   async *subscribe(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<TopicMessage> {
     requireTopic(topic)
-    requireTakingPart(this.#deps.needOnline())
+    requireParticipant(this.#deps.needOnline())
     const { unreadBytesMax, overheadBytes, messageBytesMax, topicsMax } = topicLimits
     if (!this.#subscribers.has(topic) && this.#subscribers.size >= topicsMax)
       throw new NodeError('REQUESTS_FULL', `a peer can subscribe to at most ${topicsMax} topics`)
@@ -67,7 +67,7 @@ export class Topics {
       for (;;) {
         await abortable(arrived.promise, signal)
         arrived = Promise.withResolvers()
-        // An iterator of the queue that stayed open would keep its old tables alive.
+        // Use a new iterator for each message: an open one would keep the queue's old hash tables in memory.
         for (let [oldest] = unread; oldest; [oldest] = unread) {
           unread.delete(oldest[0])
           yield oldest[1]
@@ -86,7 +86,10 @@ export class Topics {
   }
 }
 
-/** Hubs and storage machines see subscriptions. In the open network, other programs must be able to use the same name. */
+/**
+ * The topic's name on the wire. In a private network it is hashed, because hubs and storage machines see subscriptions.
+ * In the open network it is unchanged, so that other programs can use the same topic.
+ */
 function wireName(online: Online, topic: string): string {
   return isPrivate(online) ? `potluck/app/${sha256Text(topic, 'hex')}` : topic
 }
@@ -94,7 +97,7 @@ function wireName(online: Online, topic: string): string {
 function requireTopic(topic: string): void {
   if (topic === '' || !topic.isWellFormed() || Buffer.byteLength(topic) > topicLimits.nameBytesMax)
     throw new NodeError('REQUEST_INVALID', `a topic must have 1 to ${topicLimits.nameBytesMax} bytes of valid text`)
-  // Some decoders drop a byte order mark.
+  // Skip leading byte order marks: some decoders drop them, which could turn the topic into a reserved one.
   if (/^\ufeff*\/?potluck\//.test(topic))
     throw new NodeError('REQUEST_INVALID', "topics that begin with 'potluck/' are reserved")
 }

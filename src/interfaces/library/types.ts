@@ -1,4 +1,4 @@
-// The types of the library's peer. Every name here is a promise to applications, so none leads to libp2p or to the peer's wiring.
+// The types of the library's peer. Everything here is public API, so no type exposes libp2p or the peer's internals.
 import type { CID } from 'multiformats/cid'
 import type { Added } from '../../api/content.ts'
 import type { DagPutOptions, DagStored } from '../../api/dag.ts'
@@ -16,7 +16,7 @@ type Chunk = Uint8Array | ArrayBuffer | string
 type Bytes = Uint8Array<ArrayBuffer>
 type Items<T> = Iterable<T> | AsyncIterable<T>
 
-/** What a file can be made from. Text is stored as UTF-8; only the first argument of `add` takes a string for a path. */
+/** The content of a file. A string is stored as UTF-8, except as the first argument of `add`, where it is a path. */
 export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk>
 
 export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
@@ -41,7 +41,7 @@ type Pairs = AsyncGenerator<{ cid: CID; bytes: AsyncGenerator<Bytes> }>
 
 /** A `Blockstore` of interface-blockstore. */
 interface Blockstore {
-  /** Asks no other machine. */
+  /** Checks only the local store. */
   has(cid: CID, options?: Abortable): Promise<boolean>
   get(cid: CID, options?: BlockOptions): AsyncGenerator<Bytes>
   /** The block stays until it is deleted or `gc` is called, and has no copies until it is pinned. */
@@ -59,7 +59,7 @@ type Argument<T> = T extends AsyncIterable<Uint8Array> ? Content : T
 type Arguments<A extends unknown[]> = { [K in keyof A]: Argument<A[K]> }
 type Result<R> = R extends AsyncIterable<infer T> ? AsyncGenerator<T extends Uint8Array ? Bytes : T> : R
 
-/** The declared operations, with any content where they take bytes. */
+/** The declared operations, changed to accept any `Content` where they take a byte stream. */
 type Exposed<T> = {
   readonly [K in keyof T]: T[K] extends (...given: infer A) => infer R
     ? (...given: Arguments<A>) => Result<R>
@@ -68,7 +68,7 @@ type Exposed<T> = {
 
 type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | typeof Symbol.asyncDispose>>
 
-/** Earlier releases offered these without documenting them. */
+/** Properties that earlier potluck versions exposed without documenting them. */
 export interface Undocumented extends Pick<LocalPeer, 'goOnline' | 'machineNames' | 'routing' | 'shutDown'> {
   readonly keys: Pick<LocalPeer['keys'], 'ended' | 'onRevoked'>
   readonly links: Pick<LocalPeer['links'], 'wake'>
@@ -97,7 +97,7 @@ export interface Peer extends Inherited {
   }
   readonly blockstore: Blockstore
   readonly topics: {
-    /** `recipients` counts the connected subscribers that it was sent to. */
+    /** `recipients` counts the connected subscribers that the message was sent to. */
     publish(topic: string, data: Chunk, options?: Abortable): Promise<{ recipients: number }>
     /** The messages of other peers, from this call on. */
     subscribe(topic: string, options?: Abortable): AsyncGenerator<TopicMessage>
@@ -107,9 +107,9 @@ export interface Peer extends Inherited {
     handle(id: string, handler: (stream: ProtocolStream) => unknown): Disposable & AsyncDisposable
     dial(peerId: string, id: string, options?: Abortable): Promise<ProtocolStream>
   }
-  /** Resolves with the reason if the peer has to end by itself, as when its home is deleted. */
+  /** Resolves with the reason if the peer has to stop by itself, as when its home directory is deleted. */
   readonly ended: Promise<Error>
-  /** Ends all calls with STOPPING, and frees the home. It may be called twice. */
+  /** Aborts all calls with STOPPING, and unlocks the home directory. It may be called twice. */
   close(): Promise<void>
 }
 
@@ -125,7 +125,7 @@ export interface CreatePeerOptions extends Partial<Config> {
 }
 
 export interface ServeOptions {
-  /** HOST:PORT; port 0 picks a free one. Beyond loopback the peer needs the settings `tls.cert` and `tls.key`, or `insecure`. */
+  /** HOST:PORT; port 0 picks a free one. A non-loopback host needs `tls.cert` and `tls.key`, or `insecure`. */
   address: string
   /** Gets internal errors. Default: none. */
   log?: Partial<Log>

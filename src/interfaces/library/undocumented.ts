@@ -1,4 +1,5 @@
-// What the peer of earlier releases offered through its types alone. It stays for the programs that use it.
+// Adds the properties and methods that earlier potluck versions exposed in their types without documenting them. They
+// are kept for compatibility with programs that use them.
 import { operation, positional } from '../../api/operation.ts'
 import { flag, optional } from '../../api/schema.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'

@@ -1,43 +1,46 @@
-// Turns the changed places of a mount into one change of the folder. Only their net effect counts, so temporary files and the renames
-// of a save leave no trace. Pure.
+// Turns the changed paths of a mount (see `Place` in inode.ts) into one commit to the folder. Only their net effect
+// counts, so an editor's temporary files and renames leave no trace. Pure.
 import type { Content, Inode, Place } from './inode.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
 
-/** A place as it was when the batch began. Programs go on changing the place and its inode. */
-export interface Taken extends Pick<Place, 'path' | 'before' | 'changes' | 'inode'> {
+/** A snapshot of a `Place` at the start of a batch, since programs keep changing the place and its inode. */
+export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 'inode'> {
   place: Place
   now: (Attributes & Pick<Inode, 'copyOfMs'>) | undefined
   origin: Inode['origin']
   content: Content | undefined
   stored: Stored | undefined
-  /** Set if it stays on this machine. */
+  /** Set if the entry stays on this machine as a local file: `due` until that file is written. */
   local?: 'due' | 'written' | undefined
-  /** It was a local file until now. */
+  /** The entry was a local file until now, so it must not replace the folder's entry at that path. */
   isBeside?: true | undefined
 }
 
 export const isReady = ({ changes, inode }: Place): boolean =>
   changes > 0 && (!inode || (inode.closed !== undefined && !inode.failed))
-export const lacksContent = ({ now, stored, local }: Taken): boolean =>
+export const lacksContent = ({ now, stored, local }: BatchEntry): boolean =>
   local ? local === 'due' : now !== undefined && now.type !== 'folder' && !stored
 
-export function take(place: Place): Taken {
+export function take(place: Place): BatchEntry {
   const { path, before, changes, inode } = place
   const now = inode && { type: inode.type, mode: inode.mode, mtimeMs: inode.mtimeMs, copyOfMs: inode.copyOfMs }
   const content = inode?.closed
   return { place, path, before, changes, inode, now, origin: inode?.origin, content, stored: content?.stored }
 }
 
-/** Leaves out what could not be stored. Such a file also keeps its former name for now, so that the folder never lacks it. */
-export function committable(batch: readonly Taken[]): Taken[] {
+/**
+ * Omits the entries whose content could not be stored. If such a file was renamed, the deletion of its old path is
+ * omitted too, so that the folder never lacks the file.
+ */
+export function committable(batch: readonly BatchEntry[]): BatchEntry[] {
   const kept = new Set(batch.filter(lacksContent).map(({ origin }) => origin?.path))
   return batch.filter((one) => !lacksContent(one) && (one.now !== undefined || !kept.has(one.path)))
 }
 
-export function changesOf(batch: readonly Taken[]): Change[] {
+export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const deleted = new Map(batch.filter(({ now }) => !now).map(({ path, before }) => [path, before]))
   return batch.map(({ path, before, now, stored, origin, isBeside }) => {
-    // A file that replaces another continues the history of that one.
+    // A file that is renamed over another continues the history of the replaced file, so it is not a move.
     const isMoved = origin && before === null && deleted.get(origin.path) === origin.tag && origin.cid === stored?.cid
     return { path, before, now: now && { ...now, stored }, from: isMoved ? origin : undefined, isBeside }
   })

@@ -1,5 +1,6 @@
-// Calls in both directions over the socket between a peer and a mount. A message is a frame of JSON, followed by the raw bytes of
-// a result that consists of bytes. A handler must own such a result, which is freed once it is sent.
+// Remote calls in both directions over the socket between a peer and a mount. A message is a frame of JSON. A
+// Uint8Array result follows its frame as raw bytes, and is freed once it is sent, so the handler must not share its
+// buffer.
 import type { Duplex } from 'node:stream'
 import { free } from '../../base/bytes.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -53,7 +54,7 @@ export class Channel<Theirs extends object> {
     let last: Uint8Array | undefined
     let isInBytes = false
     const reader = new ByteReader(async () => {
-      // Within raw bytes, the reader asks for more only after it has copied all that it had.
+      // Free the previous chunk: while reading raw bytes, the reader copies each chunk before it asks for the next.
       if (isInBytes && last) free(last)
       last = (await chunks.next()).value
       return last && [last]

@@ -1,5 +1,5 @@
-// Shares the changes of a mount: after a moment of quiet it has the peer store the closed files, and commits all in one change.
-// Those that a rule excludes become local files instead. What fails stays staged and is tried again, without delaying the rest.
+// Shares the changes of a mount. Once writing pauses, the peer stores the closed files and commits them as one change.
+// Files that a rule excludes become local files instead. A failed file stays staged for a retry, and delays no other.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -7,46 +7,48 @@ import { eachOf } from '../../base/parallel.ts'
 import { Turns } from '../../base/turns.ts'
 import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
 import { isRulesPath } from '../../folders/ignore/protection.ts'
-import { changesOf, committable, isReady, lacksContent, type Taken, take } from './batch.ts'
+import { type BatchEntry, changesOf, committable, isReady, lacksContent, take } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
-import { type Databases, isLogWithPages } from './databases.ts'
+import { isLogWithPages, type MountDatabases } from './databases.ts'
 import { rebased } from './extents.ts'
 import { dropRepeated, isFragment, setFragmentsAside } from './fragments.ts'
 import { contentOf, isBeingWritten, type Place } from './inode.ts'
-import { type Journal, sourcesOf } from './journal.ts'
+import { type MountJournal, sourcesOf } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
+import type { LocalMoves } from './local-moves.ts'
 import type { Overlay } from './overlay.ts'
 import type { PeerCalls, Pending, Unstored } from './protocol.ts'
 import type { RemovedPaths } from './removed.ts'
 import type { Rules } from './rules.ts'
 
-export interface CommitterDeps {
+export interface MountCommitterDeps {
   peer: PeerCalls
   clock: Clock
   overlay: Overlay
-  journal: Journal
+  journal: MountJournal
   local: LocalFiles
   removed: RemovedPaths
   contents: ContentReader
-  databases: Databases
+  databases: MountDatabases
   rules: Rules
+  moves: LocalMoves
 }
 
-export class Committer {
-  readonly #deps: CommitterDeps
+export class MountCommitter {
+  readonly #deps: MountCommitterDeps
   readonly #turns = new Turns()
   /** Why content could not be stored, until the next retry. */
   #failures = new WeakMap<object, string>()
   #why: string | undefined
   #retryMs = 0
   #cancelRetry: (() => void) | undefined
-  /** The first and last change that no batch has taken. */
+  /** The times of the first and last change since the last batch began. */
   #waiting: { firstMs: number; lastMs: number } | undefined
   #reportedPaths = 0
   #hasReleased = false
 
-  constructor(deps: CommitterDeps) {
+  constructor(deps: MountCommitterDeps) {
     this.#deps = deps
   }
 
@@ -57,7 +59,7 @@ export class Committer {
     return { paths: places.length, open, why: this.#why, ...(local && { local }) }
   }
 
-  /** Records places that one operation has changed. */
+  /** Journals the paths that one operation has changed, and schedules their commit. */
   add(places: readonly Place[]): void {
     this.#record(places)
     this.schedule()
@@ -86,12 +88,12 @@ export class Committer {
     if (this.#deps.overlay.changed.size >= mountLimits.changedPathsMax && !this.#why) await this.flush()
   }
 
-  /** Tries everything now. Never throws. */
+  /** Shares the changes of all closed files now, retrying earlier failures. Returns what is pending. Never throws. */
   flush(): Promise<Pending> {
     this.#failures = new WeakMap()
     return this.#turns.run(async () => {
       await this.#run()
-      // The first round may have staged local files.
+      // The first round may have staged local files that are no longer ignored. Share those too.
       if (this.#hasReleased) await this.#run()
       return this.pending
     })
@@ -119,28 +121,32 @@ export class Committer {
       this.#why = sentenceOf(error)
     }
     this.#report()
-    if (!this.#why) this.#retryMs = 0
-    if (!this.#why || this.#cancelRetry) return
+    if (!this.#hasRetry) this.#retryMs = 0
+    if (!this.#hasRetry || this.#cancelRetry) return
     this.#retryMs = Math.min(2 * this.#retryMs || mountLimits.delayMaxMs, mountLimits.retryMaxMs)
     this.#cancelRetry = clock.timer(this.#retryMs, () => {
       this.#cancelRetry = undefined
-      if (this.#why) void this.flush()
+      if (this.#hasRetry) void this.flush()
     })
   }
 
-  /** Returns why something is left. */
+  get #hasRetry(): boolean {
+    return this.#why !== undefined || this.#deps.moves.waiting.size > 0
+  }
+
+  /** Shares one batch. Returns the reason if some changes could not be shared. */
   async #share(): Promise<string | undefined> {
     const { overlay, databases, rules, local } = this.#deps
     await setFragmentsAside(this.#deps, this.#record)
     await dropRepeated(this.#deps, rules.stranded, this.#record)
     const ofDatabases = await databases.settle(this.#record).catch(sentenceOf)
-    // Before the rules are read, so that the batch has nothing that was saved after them.
+    // Take the batch before reading the rules, so that no file is checked against rules older than itself.
     let batch = [...overlay.changed].filter((one) => isReady(one) && !databases.isHeldBack(one)).map(take)
     const ofRules = await rules.read()
     if (ofRules) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
     else await this.#release()
     for (const one of batch) {
-      if (await rules.isLocal(one)) one.local = 'due'
+      if ((one.now && this.#deps.moves.keepsLocal(one.path)) || (await rules.isLocal(one))) one.local = 'due'
       else if (one.now && local.entryAt(one.path)?.local) one.isBeside = true
     }
     const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
@@ -151,10 +157,12 @@ export class Committer {
     return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
   }
 
-  /** Stages the local files that no rule excludes, for the next batch. */
+  /** Moves local files along with their directories, then stages those that no rule excludes for the next batch. */
   async #release(): Promise<void> {
-    const { overlay, rules } = this.#deps
+    const { overlay, rules, moves } = this.#deps
+    await moves.follow()
     for (const path of await rules.released()) {
+      if (moves.keepsLocal(path)) continue
       using holds = new DisposableStack()
       const place = await overlay.hold(path, holds)
       if (!overlay.changed.has(place)) this.add([place])
@@ -162,8 +170,8 @@ export class Committer {
     }
   }
 
-  /** Returns why the first of them that failed did so. */
-  async #keepLocal(all: readonly Taken[]): Promise<string | undefined> {
+  /** Writes the entries as local files. Returns the reason for the first failure, if any. */
+  async #keepLocal(all: readonly BatchEntry[]): Promise<string | undefined> {
     const { local, rules } = this.#deps
     let why: string | undefined
     await eachOf(all, mountLimits.localWritesAtOnce, async (one) => {
@@ -183,19 +191,19 @@ export class Committer {
     return why
   }
 
-  /** Of paths that were deleted, or that the folder has now. */
-  async #removeLocal(batch: readonly Taken[]): Promise<void> {
+  /** Removes the local files at paths that the batch has deleted or shared. */
+  async #removeLocal(batch: readonly BatchEntry[]): Promise<void> {
     const { local, rules, journal } = this.#deps
     const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
     if (gone.length === 0) return
-    // A file that was renamed may be only staged under its new name.
+    // Sync first: the staged copy of a renamed file may be its only other copy.
     await journal.sync().catch(() => {})
     for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
     await local.sync()
   }
 
-  /** Returns why the first of them that failed did so. */
-  async #store(all: readonly Taken[]): Promise<string | undefined> {
+  /** Has the peer store the content of the entries. Returns the reason for the first failure, if any. */
+  async #store(all: readonly BatchEntry[]): Promise<string | undefined> {
     const failures = this.#failures
     const tried = all.filter(({ content }) => !failures.has(content!))
     const contents = tried.map(({ content }): Unstored => (content!.target ? { target: content!.target } : content!))
@@ -206,13 +214,13 @@ export class Committer {
     return failed && `'${failed.path}': ${failures.get(failed.content!)}`
   }
 
-  async #commit(batch: readonly Taken[]): Promise<void> {
+  async #commit(batch: readonly BatchEntry[]): Promise<void> {
     const { peer, overlay, journal, clock } = this.#deps
     const real = batch.filter(({ before, now, local }) => !local && (before !== null || now))
     if (real.length > 0) {
       for (const { place, stored } of real) place.sent = stored?.cid
       journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
-      // Without it, a power cut costs only a needless conflict copy.
+      // If this sync fails, a power cut causes at worst an unnecessary conflict copy.
       await journal.sync({ ifDurable: true }).catch(() => {})
       overlay.ownUntilMs = Number.POSITIVE_INFINITY
       const tags = await peer.commit(changesOf(real)).finally(() => {
@@ -237,8 +245,8 @@ export class Committer {
   }
 }
 
-/** Bases a place and its inode on the version that the folder has now. */
-function adopt({ place, path, inode, content, stored }: Taken, tag: string | null): void {
+/** After a commit, makes the committed version the base of the entry's `Place` and inode. */
+function adopt({ place, path, inode, content, stored }: BatchEntry, tag: string | null): void {
   place.before = tag
   place.sent = undefined
   if (!inode || tag === null) return

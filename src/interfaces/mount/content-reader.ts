@@ -1,16 +1,16 @@
-// Reads the content of a file in a mount from its extents: staged bytes, the folder's blocks, and zeros between them.
+// Reads a file in a mount from its extents, which refer to staged files or to stored content. Gaps read as zeros.
 import { isStaged, within } from './extents.ts'
 import type { Content } from './inode.ts'
 import type { RemoteReader } from './remote-reader.ts'
-import type { Staging } from './staging.ts'
+import type { StagedFiles } from './staging.ts'
 
-/** No program has this handle. */
+/** The handle for the mount's own reads. The handles of programs start at 1. */
 const ownHandle = 0
 
 export class ContentReader {
-  readonly #deps: { staging: Staging; reader: RemoteReader }
+  readonly #deps: { staging: StagedFiles; reader: RemoteReader }
 
-  constructor(deps: { staging: Staging; reader: RemoteReader }) {
+  constructor(deps: { staging: StagedFiles; reader: RemoteReader }) {
     this.#deps = deps
   }
 
@@ -25,7 +25,7 @@ export class ContentReader {
     const parts = within(extents, offset, offset + length)
     const partOf = (start: number, end: number): Uint8Array => into.subarray(start - offset, end - offset)
     if (!stored) into.fill(0)
-    // Before any wait, during which the staged files may be removed.
+    // Read the staged parts first, because their files may be removed during any `await`.
     for (const [start, end, source] of parts)
       if (isStaged(source)) this.#deps.staging.read(source, partOf(start, end), start)
     for (const [start, end, cid] of parts)

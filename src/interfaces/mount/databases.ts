@@ -1,5 +1,7 @@
-// SQLite databases in a mount. As in a shared directory, journals never travel: a journal is valid only beside the exact file that it
-// was written for. A database keeps its version while it has one, and is shared as one file with the commits of its log.
+// SQLite databases in a mount. As in a shared directory, SQLite's journals are never shared, because a journal is valid
+// only with the exact file that it was written for. While a database has a journal, it is "pinned" (unrelated to the
+// cluster's pins): the mount neither shares it nor shows newer versions of it. Afterwards it is shared as one file that
+// includes the commits of its write-ahead log.
 
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
@@ -19,40 +21,41 @@ import type { ContentReader } from './content-reader.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { overwrite, within } from './extents.ts'
 import { type Content, type Inode, type Place, setInode } from './inode.ts'
-import type { Journal } from './journal.ts'
+import type { MountJournal } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
-import type { Staging } from './staging.ts'
+import type { StagedFiles } from './staging.ts'
 
 interface DatabasesDeps {
   clock: Clock
   entries: EntryCache
   overlay: Overlay
-  journal: Journal
-  staging: Staging
+  journal: MountJournal
+  staging: StagedFiles
   local: LocalFiles
   contents: ContentReader
 }
 
-export class Databases {
+export class MountDatabases {
   readonly #deps: DatabasesDeps
-  /** When files of a database's size were last written here. Their logs may still be being copied. */
+  /** The last write time of each file whose size fits a database. A program may still be copying its log in. */
   readonly #written = new Lru<string, number>(mountLimits.pageEntries)
 
   constructor(deps: DatabasesDeps) {
     this.#deps = deps
   }
 
-  /** A program has opened this path for writing. */
+  /** Call this when a program opens a path for writing. Opening a journal pins a database that is being written. */
   opened(path: string): void {
     const database = this.#databaseAt(path)
     if (database?.inode?.writers) this.#pin(database, true)
   }
 
   /**
-   * Pins the databases of the logs that an earlier process has staged: release 0.3.0 did not. If another machine has changed the
-   * database or its shared log since, the pages do not fit, and the log stays local.
+   * Pins the database of each write-ahead log that an earlier process staged, because potluck 0.3.0 did not pin them.
+   * If another machine has since changed the database or its shared log, the staged log no longer matches, and stays
+   * local.
    */
   async pinInherited(): Promise<void> {
     const { overlay, entries } = this.#deps
@@ -66,7 +69,7 @@ export class Databases {
     }
   }
 
-  /** True for a database that has journals, and for those. */
+  /** True for a pinned database and for its journals, which must not be shared yet. */
   isHeldBack({ path, inode, isPinned }: Place): boolean {
     return isPinned === true || (inode !== undefined && this.#databaseAt(path)?.isPinned === true)
   }
@@ -82,7 +85,10 @@ export class Databases {
     )
   }
 
-  /** Deals with the journals of databases that no program uses any more. `onChanged` gets what that changes. Returns what hinders one. */
+  /**
+   * Merges and removes the journals of databases that are no longer in use, and passes the changed places to
+   * `onChanged`. Returns a message if an unfinished transaction blocks a database.
+   */
   async settle(onChanged: (places: Place[]) => void): Promise<string | undefined> {
     const { overlay, local, clock } = this.#deps
     const nowMs = clock.monotonicMs()
@@ -101,7 +107,7 @@ export class Databases {
     return why
   }
 
-  /** True if it is in the middle of a transaction that no program is going to end. */
+  /** Settles one database. Returns true if it has a hot journal, left by a transaction that was interrupted. */
   async #settle(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
@@ -127,7 +133,7 @@ export class Databases {
     this.#pin(database, isHot)
     if (isHot) return true
     if (content) replaceContent(database.inode!, content, log.mtimeMs)
-    // What is left has nothing that the database lacks.
+    // The database now has every commit, so its journals can be removed.
     const spent = [...headers].flatMap(([place, header]) => (hasJournalMagic(header) || isCleared(header) ? place : []))
     for (const place of spent) setInode(place, undefined)
     if (spent.length > 0) onChanged([...(content ? [database] : []), ...spent])
@@ -169,12 +175,12 @@ export class Databases {
   }
 }
 
-/** Such a log may have commits that its database lacks. */
+/** True for a write-ahead log that is longer than its header, and so may have commits that its database lacks. */
 export function isLogWithPages(path: string, { sizeBytes }: Pick<Content, 'sizeBytes'>): boolean {
   return path === `${databaseOf(path)}-wal` && sizeBytes > walHeaderBytes
 }
 
-/** The kernel has not seen this change, so the file counts as untouched. */
+/** Sets the merged content. Clearing `isTouched` lets the next open detect that the kernel's cached size is stale. */
 function replaceContent(inode: Inode, content: Content, mtimeMs: number): void {
   Object.assign(inode, {
     content,

@@ -1,4 +1,5 @@
-// The folder's entries as the peer last reported them. Everything is dropped when the folder changes, and asked for again as needed.
+// Caches the folder's entries in the mount's process. The whole cache is dropped when the folder changes, and entries
+// are requested from the peer again as needed.
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
@@ -8,7 +9,7 @@ import type { Entry, PeerCalls } from './protocol.ts'
 
 type Listing = ReadonlyMap<string, Entry>
 
-// A very large directory stays beside the small ones above it, until the next very large one comes.
+// The weight is capped so that one huge listing fits in the cache together with the small listings of its parents.
 const weightOf = ({ size }: Listing): number => Math.min(size + 1, 0.75 * mountLimits.entriesCached)
 const emptyCache = (): { listings: Lru<string, Listing>; entries: Lru<string, Entry | null> } => ({
   listings: new Lru(mountLimits.entriesCached, weightOf),
@@ -25,12 +26,12 @@ export class EntryCache {
     this.#clock = clock
   }
 
-  /** Answers that are on their way go to the dropped cache. */
+  /** Replaces the cache object, so that responses still in flight cannot add stale entries to the new one. */
   clear(): void {
     this.#cache = emptyCache()
   }
 
-  /** If a cached listing has it, as it does for each entry of `ls -l`. */
+  /** Returns the entry only if its directory's listing is cached, as it is for each entry of `ls -l`. */
   listed(path: string): Entry | undefined {
     return this.#cache.listings.get(parentOf(path))?.get(nameOf(path))
   }
@@ -67,5 +68,8 @@ export class EntryCache {
   }
 }
 
-/** The top, and the history. That has a second name for folders with a `.versions` of their own. */
+/**
+ * True for paths that can exist without being in a listing: the root and the history directory. The history has the
+ * second name `.versions~` for folders with a `.versions` of their own.
+ */
 export const mayBeUnlisted = (path: string): boolean => path === '' || path === '.versions' || path === '.versions~'

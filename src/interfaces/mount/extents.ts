@@ -1,5 +1,6 @@
-// The bytes of a file that is being changed, as sorted ranges that each come from the same offsets of a source. A source is a CID or a
-// staging file, and gaps are zeros. A write therefore never has to fetch anything. Pure.
+// Represents a file that is being changed as sorted byte ranges (extents). Each is read from its source, a CID or a
+// staged file, at the offsets that it has in the file. Gaps are zeros. A write therefore never has to fetch anything.
+// Pure.
 import { bisect } from '../../base/bisect.ts'
 
 export type Extent = readonly [start: number, end: number, source: string]
@@ -7,7 +8,7 @@ export type Extent = readonly [start: number, end: number, source: string]
 export const stagedPrefix = 'data-'
 export const isStaged = (source: string): boolean => source.startsWith(stagedPrefix)
 
-/** The parts that lie in a range. */
+/** Returns the extents that overlap a range, clipped to it. */
 export function within(extents: readonly Extent[], from: number, to: number): Extent[] {
   const found: Extent[] = []
   for (let at = firstEndingAfter(extents, from); from < to && at < extents.length && extents[at]![0] < to; at++) {
@@ -17,7 +18,7 @@ export function within(extents: readonly Extent[], from: number, to: number): Ex
   return found
 }
 
-/** Lays one extent over the others, in place. */
+/** Inserts `added` into `extents` in place, trimming or removing the extents that it overlaps. */
 export function overwrite(extents: Extent[], added: Extent): void {
   const [start, end] = added
   const first = firstEndingAfter(extents, start - 1)
@@ -26,7 +27,7 @@ export function overwrite(extents: Extent[], added: Extent): void {
   extents.splice(first, touched.length, ...joined(replacing))
 }
 
-/** After content was stored as `cid`, its later states read from there what they took from its sources. */
+/** Points the extents from `sources` at `cid` instead, once the content made of those sources is stored as `cid`. */
 export function rebased(extents: readonly Extent[], sources: ReadonlySet<string>, cid: string): Extent[] {
   return joined(extents.map(([start, end, source]) => [start, end, sources.has(source) ? cid : source]))
 }

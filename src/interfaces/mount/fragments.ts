@@ -1,5 +1,5 @@
-// A file whose writing this mount has made fail is a fragment. It never replaces a whole file: it gets a name of its own, under which
-// it stays on this machine, and its path shows the earlier content again.
+// A fragment is an incomplete file: the mount failed one of its writes or cut its writer off. It never replaces a
+// complete file. It is renamed and kept on this machine, and the original path shows the earlier content again.
 import type { Clock } from '../../base/clock.ts'
 import { nameBeside, timeInName } from '../../folders/map/conflict-names.ts'
 import type { ContentReader } from './content-reader.ts'
@@ -18,7 +18,7 @@ interface FragmentsDeps {
   contents: ContentReader
 }
 
-/** For those that no program has open any more. `onChanged` gets the places that this changes. */
+/** Renames the fragments that are no longer open, and passes the changed places to `onChanged`. */
 export async function setFragmentsAside(
   { clock, overlay }: FragmentsDeps,
   onChanged: (places: Place[]) => void,
@@ -43,7 +43,7 @@ export async function setFragmentsAside(
   }
 }
 
-/** Removes the fragments whose write has been repeated: all their bytes are in the file that is about to be shared. */
+/** Removes each fragment that is a prefix of the file about to be shared at its original path, as after a retry. */
 export async function dropRepeated(
   { overlay, contents }: FragmentsDeps,
   fragments: Iterable<string>,

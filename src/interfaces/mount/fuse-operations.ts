@@ -53,7 +53,7 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
   return {
     ...pathOperations(fs, shortNames),
     ...handleOperations(fs),
-    // Asynchronous reads share a short queue in the kernel, where those of sleeping machines would block all others.
+    // Asynchronous reads share a short kernel queue, where reads that wait for a sleeping machine would block the rest.
     initWithConfig: (_, done) => done(0, { asyncRead: false }),
     createWithFlags: (path, mode, flags, done) =>
       answer(done, async () => names.create(await inner(path), mode & 0o7777, flagsOf(flags))),
@@ -68,7 +68,7 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
         return names.rename(await inner(from), await inner(to), { replaces: flags === 0 })
       }),
     chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
-    // The kernel has checked that the caller may. A folder stores no owners, as with a shared directory.
+    // The kernel has checked the permission. The new owner is ignored, because a folder stores no owners.
     chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
     utimensWithHandle: (path, handle, atime, mtime, done) =>
       answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),
@@ -110,7 +110,7 @@ function pathOperations({ names, files, room }: FileSystem, { inner }: ShortName
     unlink: (path, done) => answer(done, async () => names.remove(await inner(path))),
     rmdir: (path, done) => answer(done, async () => names.remove(await inner(path), { isDirectory: true })),
     link: (from, to, done) => answer(done, async () => names.link(await inner(from), await inner(to))),
-    // libfuse makes regular files with `create`.
+    // Special files are refused. For regular files, libfuse calls `create` instead.
     mknod: (_path, _mode, _device, done) => done(-system.errno.EPERM),
     statfs: (_, done) =>
       answer(done, async () => {

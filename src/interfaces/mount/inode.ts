@@ -1,4 +1,5 @@
-// A file, link or directory while it is open or changed, and the place where it has its name.
+// The in-memory state of a mount. An `Inode` is a file, link or directory that is open or changed. A `Place` is a path
+// with its current inode, if any, and the version in the folder that it is based on.
 import { type Extent, within } from './extents.ts'
 import type { Attributes, Entry, Stored } from './protocol.ts'
 import type { StagedFile } from './staging.ts'
@@ -8,50 +9,53 @@ export interface Content {
   extents: Extent[]
   /** Set once the folder has exactly these bytes. */
   stored?: Stored | undefined
-  /** Of a link that was made here. */
+  /** The target of a symbolic link that was created on this machine. */
   target?: string | undefined
 }
 
 export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' | 'copyOfMs' | 'changedMs'> {
   atimeMs: number
   ctimeMs: number
-  /** What programs read. It is changed in place only while it is neither `saved` nor `closed`. */
+  /** The content that programs read. If it is the same object as `saved` or `closed`, it is copied before a change. */
   content: Content
-  /** As of the last flush, for the journal; and as of the last writer's close, for the folder. A new file has neither. */
+  /**
+   * `saved` is the content at the last flush, which the journal records. `closed` is the content when the last writer
+   * closed the file, which is committed to the folder. A new file has neither.
+   */
   saved: Content | undefined
   closed: Content | undefined
-  /** Takes the writes until the last writer closes, and never changes afterwards. */
+  /** The staged file that receives writes. It becomes immutable when the last writer closes. */
   file?: StagedFile | undefined
-  /** Where the folder has it. */
+  /** The path and version of this inode in the folder. */
   origin?: { path: string; tag: string; cid: string | undefined } | undefined
-  /** Absent once it is deleted. */
+  /** Undefined once the inode is deleted. */
   place?: Place | undefined
   handles: number
   writers: number
-  /** It has times that the folder does not store. */
+  /** The inode has local timestamps that the folder does not store. */
   isTouched?: boolean
-  /** The ranges of writes that this mount has failed, and that were not repeated since. With any, the content is a fragment. */
+  /** The byte ranges of failed writes that were not rewritten. If set, the content is incomplete (see fragments.ts). */
   failed?: Extent[] | undefined
   /** A program has called `fsync` since it began to write. */
   isSynced?: boolean
-  /** A flush has not ended the present writing, as when a script's commands write to one file in turn. */
+  /** The file stayed open for writing after a flush, as when a script's commands write to one file in turn. */
   outlastsFlush?: boolean
-  /** The time that `closed` had when the present writing began. */
+  /** The modification time of `closed`, which is restored if the current writes end as a fragment. */
   closedMtimeMs?: number
 }
 
 export interface Place {
   readonly path: string
   inode: Inode | undefined
-  /** The tag of the folder's version on which it is based. */
+  /** The tag of the folder's version on which changes to this path are based; null if there is none. */
   before: string | null
-  /** Changes that the folder does not have yet. */
+  /** The number of changes that are not yet committed to the folder. */
   changes: number
-  /** The CID of a commit whose outcome the journal does not know. */
+  /** The CID of the content in an unconfirmed commit. After a crash, it shows whether the commit succeeded. */
   sent?: string | undefined
-  /** A database with journals. It keeps its version, and is not shared, until they are dealt with. */
+  /** Set for a database with journals. It keeps its version and is not shared until they are merged or removed. */
   isPinned?: boolean | undefined
-  /** Requests that are using it. */
+  /** The number of requests that are using this place. */
   holds: number
 }
 
@@ -77,8 +81,8 @@ export function inodeOf(path: string, entry: Entry): Inode {
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
 
 /**
- * True if the file would replace a whole one with a part of its successor, were its writer cut off now. A program that syncs keeps
- * its own file consistent, a flush usually ends a save, and an append destroys nothing.
+ * True if stopping the writer now would replace a complete file with a partial one. Three cases are safe: a program
+ * that syncs keeps its own file consistent, a flush usually ends a save, and an append destroys nothing.
  */
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode
@@ -90,7 +94,7 @@ export function isUnfinished(inode: Inode): boolean {
   )
 }
 
-/** A failure that no write makes up for. */
+/** The value of `Inode.failed` for an interrupted writer: an unbounded range, which no later write can cover. */
 export const cutOff = (): Extent[] => [[0, Number.POSITIVE_INFINITY, '']]
 
 export function setInode(place: Place, inode: Inode | undefined): void {

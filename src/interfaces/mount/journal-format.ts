@@ -1,19 +1,19 @@
-// The lines of a mount's journal, and what they amount to after a crash. docs/internals/formats.md describes the format. Pure.
+// Encodes the lines of a mount's journal and replays them after a crash. See docs/internals/formats.md. Pure.
 import { crc32 } from 'node:zlib'
 import { type Content, type Inode, isUnfinished, type Place } from './inode.ts'
 import type { Attributes } from './protocol.ts'
 
 export const journalVersion = 1
 
-/** The whole state of a path, which replaces earlier ones. */
+/** The complete state of a path. It supersedes earlier records for that path. */
 export interface PathRecord extends Pick<Place, 'path' | 'before' | 'sent' | 'isPinned'> {
-  /** Set if `now` is only a part of what a program wanted to write. `whole` is an earlier content that the folder does not have yet. */
+  /** Set if `now` was written only in part. `whole` is the last complete content, if that is not yet committed. */
   fragment?: { whole?: Content | undefined } | undefined
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Inode, 'origin' | 'copyOfMs'> & { content: Content }) | undefined
 }
 
-/** `synced`: so many lines from the start are durable, with all the bytes that they refer to. */
+/** `synced` is the number of leading lines that are durable, together with the staged bytes that they refer to. */
 export type Line = { version: number; boot: string | undefined } | { records: PathRecord[] } | { synced: number }
 
 const checksumOf = (json: string): string => crc32(json).toString(16).padStart(8, '0')
@@ -23,7 +23,7 @@ export function encodeLine(line: Line): string {
   return `${checksumOf(json)} ${json}\n`
 }
 
-/** A new file counts as absent until it is flushed. */
+/** The journal records for these paths. A new file is recorded as absent until it is flushed. */
 export function recordsOf(places: Iterable<Place>): PathRecord[] {
   return [...places].map(({ path, before, sent, isPinned, inode, changes }): PathRecord => {
     if (!inode?.saved) return { path, before, sent }
@@ -34,7 +34,10 @@ export function recordsOf(places: Iterable<Place>): PathRecord[] {
   })
 }
 
-/** After a restart of the machine only synced lines count: the others may refer to bytes that never reached the disk. */
+/**
+ * Returns the latest record of each path. After a reboot (`boot` differs or is unknown) only synced lines count,
+ * because the others may refer to bytes that never reached the disk.
+ */
 export function replay(text: string, boot: string | undefined): { records: PathRecord[]; isDamaged: boolean } {
   const lines = text.split('\n').map(decodeLine)
   const head = lines[0] && 'version' in lines[0] ? lines[0] : undefined

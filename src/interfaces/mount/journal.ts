@@ -1,36 +1,36 @@
-// Records the changed paths of a mount, so that another process can share them. What is appended survives the end of this process,
-// and what is synced survives a power cut.
+// Records the changed paths of a mount, so that the next mount process can share them after a crash. Appended records
+// survive the end of this process, and synced records survive a power cut.
 import { appendFileSync, closeSync, cpSync, existsSync, fsyncSync, openSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { Turns } from '../../base/turns.ts'
 import type { Content, Inode, Place } from './inode.ts'
 import { encodeLine, journalVersion, type Line, type PathRecord, recordsOf, replay } from './journal-format.ts'
 import { mountLimits } from './limits.ts'
-import { type Staging, syncPath } from './staging.ts'
+import { type StagedFiles, syncPath } from './staging.ts'
 
 const bootFile = '/proc/sys/kernel/random/boot_id'
 export const bootId = (): string | undefined =>
   existsSync(bootFile) ? readFileSync(bootFile, 'utf8').trim() : undefined
 
 export interface JournalDeps {
-  staging: Staging
-  /** Changes with each start of the machine. Undefined where the system does not tell. */
+  staging: StagedFiles
+  /** The boot ID, which changes at each start of the machine. Undefined if the system provides none. */
   boot: string | undefined
   changed: ReadonlySet<Place>
-  /** All that are open, in use or changed. */
+  /** All inodes that are open, in use or changed. */
   inodes: () => Iterable<Inode>
 }
 
-export class Journal {
+export class MountJournal {
   readonly #deps: JournalDeps
   readonly #path: string
   readonly #turns = new Turns()
-  /** Undefined while the file lacks something, and must be rewritten before anything is appended. */
+  /** Undefined at the start and after a failed write. The file must then be rewritten before anything is appended. */
   #fd: number | undefined
   #lines = 0
   #syncedLines = 0
   #grownBytes = 0
-  /** The file on the disk has synced records, so its successor must be durable too. */
+  /** The journal file may have synced records, so a rewritten file must be synced before it replaces this one. */
   #isDurable = true
 
   constructor(deps: JournalDeps) {
@@ -38,24 +38,27 @@ export class Journal {
     this.#path = join(deps.staging.directory, 'journal')
   }
 
-  /** If records are damaged, the whole directory is first copied to `damagedCopy`, since their bytes would be deleted as unused. */
+  /**
+   * Replays the journal. If records are damaged, it copies the staging directory to `damagedCopy`, because the files
+   * that they referred to will be deleted as unused.
+   */
   read(damagedCopy: string): ReturnType<typeof replay> {
     const found = replay(existsSync(this.#path) ? readFileSync(this.#path, 'utf8') : '', this.#deps.boot)
     if (found.isDamaged) cpSync(this.#deps.staging.directory, damagedCopy, { recursive: true })
     return found
   }
 
-  /** All of the places or none count after a crash. It never throws, so that files can be deleted on a full disk. */
+  /** Records the places atomically. It never throws, so that files can be deleted on a full disk. */
   append(places: Iterable<Place>): void {
     this.#append({ records: recordsOf(places) })
   }
 
-  /** Throws unless everything that was appended is in the file. */
+  /** Rewrites the journal if an append has failed or the file has grown too much. Throws if the rewrite fails. */
   async requireWritten(): Promise<void> {
     if (this.#fd === undefined || this.#grownBytes > mountLimits.journalGrowthBytes) await this.compact()
   }
 
-  /** `ifDurable`: only if an earlier state has been synced. */
+  /** Makes the records and their staged bytes durable. With `ifDurable`, only if an earlier state has been synced. */
   sync({ ifDurable = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
       const lines = this.#lines

@@ -1,4 +1,5 @@
-// The entries below the staged changes of a mount: the local files, over those of the folder's entries that were not removed here.
+// The two layers beneath a mount's staged changes. Local files are on top, and below them are the folder's entries,
+// except those that were deleted only on this machine.
 import { databaseOf, hasDatabaseSize } from '../../folders/disk/sqlite/journals.ts'
 import type { EntryCache } from './entry-cache.ts'
 import type { Extent } from './extents.ts'
@@ -6,13 +7,13 @@ import type { LocalFiles } from './local-files.ts'
 import { childOf } from './paths.ts'
 import type { Entry } from './protocol.ts'
 import type { RemovedPaths } from './removed.ts'
-import type { Staging } from './staging.ts'
+import type { StagedFiles } from './staging.ts'
 
 interface LayersDeps {
   entries: EntryCache
   local: LocalFiles
   removed: RemovedPaths
-  staging: Staging
+  staging: StagedFiles
 }
 
 export class Layers {
@@ -52,21 +53,22 @@ export class Layers {
     return listing
   }
 
-  /** The bytes of a local file as they are now, whatever replaces it later. */
+  /** Returns extents for the current bytes of a local file. They stay valid if the file is replaced later. */
   extentsOf(path: string, sizeBytes: number): Extent[] {
     const { local, staging } = this.#deps
-    return sizeBytes === 0 ? [] : [[0, sizeBytes, staging.adopt(local.placeOf(path))]]
+    return sizeBytes === 0 ? [] : [[0, sizeBytes, staging.adopt(local.diskPathOf(path))]]
   }
 }
 
-/** A local entry has no tag, so no change of it replaces or deletes what it hides. */
+/** Chooses the visible entry. A local entry has no tag, so changing it never affects the shared entry that it hides. */
 function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
   return !local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder') ? shared : local
 }
 
 /**
- * An upload or an earlier release can put a journal into the folder, and SQLite would apply it to any database beside it. It is
- * shown only with the version that its own writer left. Names and sizes decide, since a lookup must fetch nothing.
+ * True for an SQLite journal that must be hidden: another machine than its writer wrote the database, or the database
+ * changed later. An upload or an earlier potluck version can put a journal into the folder, and SQLite would apply it
+ * to any database beside it. Journals are recognized by name and size, since a lookup must not fetch content.
  */
 function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
   if (own.type !== 'file' || database?.type !== 'file') return false

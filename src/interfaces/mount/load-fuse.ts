@@ -8,7 +8,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
  * Throws EFUSEDEPENDENCY or EMACFUSEDEPENDENCY without the system's library, EFUSEMISSING if this installation lacks fuse-napi, and
  * EFUSEBINARY if none of its binaries fits.
  */
-export function loadFuse(root = new URL('../../', import.meta.url)): typeof Fuse {
+export function loadFuse(root = new URL('../../../', import.meta.url)): typeof Fuse {
   const built = new URL('dist/fuse/index.cjs', root)
   try {
     if (existsSync(built)) return createRequire(built)('./index.cjs')

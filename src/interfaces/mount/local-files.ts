@@ -1,43 +1,44 @@
-// The files of a mount that stay on this machine, as ordinary files in a directory of the home: ignored ones, fragments, and those
-// that were saved in the bare mount point. Nothing but a change through the mount removes one. A file is never changed in place,
-// because open files and staged changes read it through a second name.
-import { existsSync, lstatSync, readdirSync, readlinkSync } from 'node:fs'
+// The files of a mount that stay on this machine: ignored files, fragments, and files saved in the mount point while
+// it was unmounted. They are ordinary files in the peer's home directory, and only a change through the mount removes
+// one. A file is never changed in place, because open files and staged changes read it through a hard link.
+import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmdirSync } from 'node:fs'
 import { chmod, link, lutimes, mkdir, open, realpath, rename, rm, rmdir, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
+import { withAncestors } from '../../folders/map/moved-directories.ts'
 import type { ContentReader } from './content-reader.ts'
 import { isStaged } from './extents.ts'
 import type { Content } from './inode.ts'
 import { mountLimits } from './limits.ts'
-import { localName, parentOf } from './paths.ts'
+import { childOf, localName, parentOf } from './paths.ts'
 import type { Attributes, Entry } from './protocol.ts'
 import { readLimits } from './read-limits.ts'
-import { type Staging, syncPath } from './staging.ts'
+import { type StagedFiles, syncPath } from './staging.ts'
 
 export class LocalFiles {
-  readonly #deps: { staging: Staging; contents: ContentReader }
+  readonly #deps: { staging: StagedFiles; contents: ContentReader }
   readonly #directory: string
-  /** Directories whose names have changed since they were synced. */
+  /** Directories whose entries have changed since the last `sync`. */
   readonly #unsynced = new Set<string>()
   #drafts = 0
-  /** False saves a system call for each lookup in most mounts. */
+  /** False if there are no local files, as in most mounts. That saves a system call for each lookup. */
   mayExist: boolean
 
-  constructor(deps: { staging: Staging; contents: ContentReader }) {
+  constructor(deps: { staging: StagedFiles; contents: ContentReader }) {
     this.#deps = deps
     this.#directory = join(deps.staging.directory, localName)
     this.mayExist = existsSync(this.#directory)
   }
 
-  placeOf(path: string): string {
+  diskPathOf(path: string): string {
     return join(this.#directory, path)
   }
 
   entryAt(path: string): Entry | undefined {
     const stats =
       this.mayExist && path !== ''
-        ? unlessAbsent(() => lstatSync(this.placeOf(path), { throwIfNoEntry: false }))
+        ? unlessAbsent(() => lstatSync(this.diskPathOf(path), { throwIfNoEntry: false }))
         : undefined
     if (!stats) return undefined
     const mtimeMs = Math.round(stats.mtimeMs)
@@ -45,16 +46,41 @@ export class LocalFiles {
     if (stats.isDirectory()) return { ...common, type: 'folder', isImplied: true }
     if (stats.isFile()) return { ...common, type: 'file', local: { sizeBytes: stats.size } }
     if (!stats.isSymbolicLink()) return undefined
-    return { ...common, type: 'link', local: { sizeBytes: stats.size, target: readlinkSync(this.placeOf(path)) } }
+    return { ...common, type: 'link', local: { sizeBytes: stats.size, target: readlinkSync(this.diskPathOf(path)) } }
   }
 
   namesIn(path: string): string[] {
-    return (this.mayExist && unlessAbsent(() => readdirSync(this.placeOf(path)))) || []
+    return (this.mayExist && unlessAbsent(() => readdirSync(this.diskPathOf(path)))) || []
   }
 
-  /** Durable after `sync`. Its owner can always read it. */
+  /** The paths of the subdirectories. */
+  directoriesIn(path: string): string[] {
+    const all = (this.mayExist && unlessAbsent(() => readdirSync(this.diskPathOf(path), { withFileTypes: true }))) || []
+    return all.filter((one) => one.isDirectory()).map(({ name }) => childOf(path, name))
+  }
+
+  /**
+   * Renames to a vacant path, and removes the directories that this empties. It is synchronous, so that no program opens either path
+   * meanwhile. False if the new path cannot be made. Durable after `sync`.
+   */
+  move(from: string, to: string): boolean {
+    const parents = [...withAncestors([parentOf(to)])]
+    // No parent may be a file or a symbolic link. A link could lead outside the directory of local files.
+    if (parents.some((path) => this.entryAt(path)?.local)) return false
+    const isMoved = unlessAbsent(() => {
+      mkdirSync(dirname(this.diskPathOf(to)), { recursive: true, mode: 0o755 })
+      renameSync(this.diskPathOf(from), this.diskPathOf(to))
+      return true
+    })
+    let left = parentOf(from)
+    for (; left !== '' && this.namesIn(left).length === 0; left = parentOf(left)) rmdirSync(this.diskPathOf(left))
+    for (const path of ['', left, ...parents]) this.#unsynced.add(this.diskPathOf(path))
+    return isMoved === true
+  }
+
+  /** Writes a local entry, always with read permission for its owner. Durable after `sync`. */
   async write(path: string, { type, mode, mtimeMs }: Attributes, content: Content): Promise<void> {
-    const place = this.placeOf(path)
+    const place = this.diskPathOf(path)
     this.mayExist = true
     await this.#makeDirectory(type === 'folder' ? path : parentOf(path))
     if (type === 'folder') return await chmod(place, mode | 0o700)
@@ -73,14 +99,14 @@ export class LocalFiles {
     }
   }
 
-  /** A directory goes only if it is empty. So do those above it, unless `stays` says that they are local themselves. */
+  /** Removes a file or an empty directory, and then its empty parents until `stays` returns true for one. */
   async remove(path: string, stays: (directory: string) => boolean): Promise<void> {
     const isFolder = this.entryAt(path)?.type === 'folder'
-    if (!isFolder) await rm(this.placeOf(path), { force: true })
+    if (!isFolder) await rm(this.diskPathOf(path), { force: true })
     let at = isFolder ? path : parentOf(path)
     while (
       (at === path || at === '' || !stays(at)) &&
-      (await rmdir(this.placeOf(at)).then(
+      (await rmdir(this.diskPathOf(at)).then(
         () => true,
         () => false,
       ))
@@ -89,7 +115,7 @@ export class LocalFiles {
       at = parentOf(at)
     }
     this.mayExist = existsSync(this.#directory)
-    this.#unsynced.add(this.mayExist ? this.placeOf(at) : dirname(this.#directory))
+    this.#unsynced.add(this.mayExist ? this.diskPathOf(at) : dirname(this.#directory))
   }
 
   async sync(): Promise<void> {
@@ -99,7 +125,7 @@ export class LocalFiles {
   }
 
   async #makeDirectory(path: string): Promise<void> {
-    const [place, type] = [this.placeOf(path), this.entryAt(path)?.type]
+    const [place, type] = [this.diskPathOf(path), this.entryAt(path)?.type]
     if (type === 'folder') return
     if (path !== '') await this.#makeDirectory(parentOf(path))
     // The mount shows a directory here, so the file has been replaced.

@@ -11,7 +11,7 @@ import { mountLimits } from './limits.ts'
 import { loadFuse } from './load-fuse.ts'
 import type { MountCalls, PeerCalls } from './protocol.ts'
 
-// As in a peer: see src/peer/node/heap.ts.
+// Limit heap growth with the same V8 flags as a peer: see src/peer/node/heap.ts.
 setFlagsFromString('--external-memory-accounted-in-global-limit')
 setFlagsFromString('--heap-growing-percent=25')
 
@@ -22,7 +22,7 @@ const warn = (sentence: string): void => void process.stderr.write(`${sentence}\
 let fs: FileSystem | undefined
 let isFinished = false
 
-/** When another program unmounts the directory, this process ends, which the peer notices. */
+/** Logs FUSE errors. If another program unmounted the directory, it ends this process, which the peer notices. */
 function onError(error: unknown, operation: string): void {
   if (codeOf(error) === 'EFUSELOOPEXIT') systemClock.timer(finishWithinMs, () => isFinished || socket.destroy())
   else warn(`${operation}: ${sentenceOf(error)}`)
@@ -44,10 +44,10 @@ const calls: MountCalls = {
       maxConcurrency: mountLimits.workers,
       entryTimeout: mountLimits.kernelCacheSeconds,
       attrTimeout: mountLimits.kernelCacheSeconds,
-      // An operation that timed out here would still take effect. Those that wait for the peer have deadlines of their own.
+      // No timeout: an operation would still take effect after it. Requests to the peer have their own deadlines.
       timeout: { default: false, init: mountLimits.answerMs },
     })
-    // fuse-napi has no option for it, and only the kernel's flag reaches `statvfs`.
+    // fuse-napi has no read-only option, and `statvfs` reports read-only only if the kernel's mount flag is set.
     const { _fuseOptions: options } = fuse as unknown as { _fuseOptions(): string }
     if (isReadOnly) Object.assign(fuse, { _fuseOptions: () => `${options.call(fuse)},ro` })
     await new Promise<void>((resolve, reject) => fuse.mount((error) => (error ? reject(error) : resolve())))
@@ -65,7 +65,7 @@ const calls: MountCalls = {
 const channel = new Channel<PeerCalls>(socket, calls)
 // A warning after the peer has died must not end this process before its files are closed.
 process.stderr.on('error', () => {})
-// A terminal and a service manager signal the peer too, which ends this process after its changes are safe.
+// Ignore these signals. The peer receives them too, and ends this process once the staged changes are safe.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
 void channel.closed.then(() => {
   try {

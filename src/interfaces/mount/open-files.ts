@@ -1,29 +1,29 @@
 // The open files of a mount: reading, writing, syncing and closing by handle. A file becomes a version when its last writer closes it.
 import type { Clock } from '../../base/clock.ts'
-import type { Committer } from './committer.ts'
+import type { MountCommitter } from './committer.ts'
 import type { ContentReader } from './content-reader.ts'
-import type { Databases } from './databases.ts'
+import type { MountDatabases } from './databases.ts'
 import { errno } from './errno.ts'
 import { overwrite, within } from './extents.ts'
 import { type Content, cutOff, type Inode, isBeingWritten, isUnfinished, touch } from './inode.ts'
-import type { Journal } from './journal.ts'
+import type { MountJournal } from './journal.ts'
 import { mountLimits } from './limits.ts'
 import type { Overlay } from './overlay.ts'
 import type { PeerCalls } from './protocol.ts'
 import type { RemoteReader } from './remote-reader.ts'
 import type { StagingRoom } from './room.ts'
-import type { Staging } from './staging.ts'
+import type { StagedFiles } from './staging.ts'
 
 export interface OpenFilesDeps {
   peer: PeerCalls
   clock: Clock
   overlay: Overlay
-  journal: Journal
-  staging: Staging
-  committer: Committer
+  journal: MountJournal
+  staging: StagedFiles
+  committer: MountCommitter
   reader: RemoteReader
   contents: ContentReader
-  databases: Databases
+  databases: MountDatabases
   room: StagingRoom
 }
 
@@ -53,7 +53,7 @@ export class OpenFiles {
     if (inode.isFrozen || this.#isFinished) throw errno('EROFS')
   }
 
-  /** Keeps a copy onto a full disk from leaving empty files, which would be shared. */
+  /** Waits for space or throws ENOSPC. Otherwise copying to a full disk would leave empty files, and share them. */
   async requireRoom(): Promise<void> {
     const bytes = mountLimits.firstWriteBytes
     if (!this.#deps.staging.take(bytes)) await this.#deps.room.wait(bytes)
@@ -96,7 +96,7 @@ export class OpenFiles {
 
   #noteFailed(inode: Inode, start: number, end: number): void {
     const { place, saved, closed } = inode
-    // SQLite undoes or repeats such a write from its journal.
+    // Ignore a failed write to a deleted file, or to a database, which SQLite recovers from its own journal.
     if (!place || this.#deps.databases.isHeldBack(place)) return
     inode.failed ??= []
     overwrite(inode.failed, [start, end, ''])
@@ -109,16 +109,16 @@ export class OpenFiles {
     const content = this.#changing(inode)
     content.extents = within(content.extents, 0, sizeBytes)
     content.sizeBytes = sizeBytes
-    // The journal may still refer to the bytes of the old file.
+    // Use a new staged file for later writes, because the journal may still refer to the bytes of the current one.
     if (sizeBytes === 0) this.#closeFile(inode)
-    // The program starts over, or takes back an append.
+    // A truncation can undo a failed write: the program rewrites the whole file, or discards a failed append.
     if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
     if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
       noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
     if (inode.writers === 0) this.#endWriting(inode)
   }
 
-  /** Afterwards the file survives the end of this process. */
+  /** Records the file's content in the journal, so that it survives the end of this process. */
   async flush(handle: number): Promise<void> {
     const open = this.#handles.get(handle)
     if (!open?.isWriter) return
@@ -128,7 +128,7 @@ export class OpenFiles {
     await this.#deps.journal.requireWritten()
   }
 
-  /** The kernel releases a file just after its last `close`. */
+  /** Sets `outlastsFlush` if the file stays open after a flush. The last `close` is followed at once by `release`. */
   #expectRelease(inode: Inode): void {
     const { content, closed } = inode
     this.#deps.clock.timer(mountLimits.quietMs, () => {
@@ -138,7 +138,7 @@ export class OpenFiles {
     })
   }
 
-  /** Afterwards the file, and every earlier change of a name, survives a power cut. */
+  /** Makes the file, and all earlier creations, renames and deletions, survive a power cut. */
   async sync(handle?: number): Promise<void> {
     const inode = handle === undefined ? undefined : this.inodeOf(handle)
     const wasUnfinished = inode !== undefined && isUnfinished(inode)
@@ -153,14 +153,14 @@ export class OpenFiles {
     this.#handles.delete(handle)
     this.#deps.reader.release(handle)
     if (--inode.handles > 0) return
-    // Its staged bytes may be unused now, or it may have kept a database or a fragment waiting.
+    // Run the committer: staged bytes may now be unused, or a database or incomplete file may have awaited this close.
     if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
       this.#deps.committer.schedule()
     if (inode.place) this.#deps.overlay.settle(inode.place)
     else for (const [name, other] of this.unnamed) if (other === inode) this.unnamed.delete(name)
   }
 
-  /** Treats all files as closed, and refuses further changes. That makes the next write of their programs fail. */
+  /** Treats all files as closed and refuses further changes, so that later writes fail with EROFS. */
   finish(): void {
     this.#isFinished = true
     for (const inode of this.inodes()) {
@@ -169,7 +169,7 @@ export class OpenFiles {
     }
   }
 
-  /** The content of a file for a second name. Later writes to either do not reach the other. */
+  /** Returns a copy of the file's content for `link`. Later writes to one file do not affect the other. */
   copyOf(inode: Inode): Content {
     this.#closeFile(inode)
     return { ...inode.content, extents: [...inode.content.extents] }

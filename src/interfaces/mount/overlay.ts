@@ -1,4 +1,5 @@
-// What a mount shows: the paths that are open, in use or changed on this machine, over the folder's entries for all others.
+// The tree that a mount shows. A path that is open, in use or changed on this machine has a place in memory (`Place` in
+// inode.ts). All other paths are looked up in the local files and the folder (layers.ts).
 import { Lru } from '../../base/lru.ts'
 import { contentOf, type Inode, inodeOf, isBeingWritten, newInode, type Place, setInode } from './inode.ts'
 import type { Layers } from './layers.ts'
@@ -11,13 +12,13 @@ type LocalAttributes = Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs' | 'ctimeMs'>
 export class Overlay {
   /** The places that differ from the folder. */
   readonly changed = new Set<Place>()
-  /** Changes of directories up to this time are taken for this mount's own. */
+  /** Directory changes up to this time are attributed to this mount's own commits. */
   ownUntilMs = 0
   readonly #entries: Layers
   readonly #places = new Map<string, Place>()
   /** By directory, the paths in it that have a place at or below them. */
   readonly #below = new Map<string, Set<string>>()
-  /** Without these, sharing a file would change its times, and `tar` and `git` would take that for an edit. */
+  /** Local attributes by path. Otherwise sharing would change file times, which `tar` and `git` see as an edit. */
   readonly #local = new Lru<string, { tag: string | null; changedMs: number; attributes: LocalAttributes }>(
     mountLimits.pathsRemembered,
   )
@@ -27,29 +28,34 @@ export class Overlay {
     this.#entries = entries
   }
 
-  /** To be called before committed places are dropped: earlier answers of the peer may lack them. */
+  /** Invalidates cached and pending lookups, which may predate the commit. Call it before dropping committed places. */
   noteCommit(): void {
     this.#commits++
     this.#entries.clear()
   }
 
-  /** Only if it is open, in use or changed. */
+  /** Undefined unless the path is open, in use or changed. */
   placeAt(path: string): Place | undefined {
     return this.#places.get(path)
+  }
+
+  /** True if there is a place at or below the path. */
+  isInUse(path: string): boolean {
+    return this.#places.has(path) || this.#below.has(path)
   }
 
   inodes(): Inode[] {
     return [...this.#places.values()].flatMap(({ inode }) => inode ?? [])
   }
 
-  /** For reading only. */
+  /** Returns the inode at a path, which the caller must not modify. Use `hold` for that. */
   find(path: string): Inode | Promise<Inode | undefined> {
     const listed = this.#places.has(path) ? undefined : this.#entries.listed(path)
     if (listed) return this.#inodeOf(path, listed)!
     return this.#withEntry(path, (place, entry) => (place ? place.inode : this.#inodeOf(path, entry)))
   }
 
-  /** The place does not follow the folder until `holds` is disposed of. */
+  /** Returns the place for a path. Changes of the folder do not affect it until `holds` is disposed of. */
   hold(path: string, holds: DisposableStack): Promise<Place> {
     return this.#withEntry(path, (known, entry) => {
       const inode = known ? undefined : this.#inodeOf(path, entry)
@@ -70,7 +76,7 @@ export class Overlay {
     if (commits !== this.#commits) return await this.list(path)
     for (const child of this.#below.get(path) ?? []) {
       const [place, name] = [this.#places.get(child), nameOf(child)]
-      // What is only in use is listed as the folder has it.
+      // A path that is in use but unchanged is listed with the folder's entry.
       const shown = place && this.changed.has(place) ? place.inode : (listing.get(name) ?? this.#inodeOf(child))
       if (shown) listing.set(name, shown)
       else listing.delete(name)
@@ -87,7 +93,7 @@ export class Overlay {
     return place
   }
 
-  /** To be called after any change of a place. Drops it if nothing needs it. */
+  /** Updates `changed`, and drops the place if nothing needs it. Call it after any change of a place. */
   settle(place: Place): void {
     const { path, inode } = place
     if (place.changes > 0 || place.isPinned || isBeingWritten(inode)) this.changed.add(place)
@@ -118,7 +124,7 @@ export class Overlay {
     }
   }
 
-  /** The paths at and below one, parents first. */
+  /** Yields `path` and all its descendants, parents first. */
   async *walk(path: string): AsyncGenerator<string> {
     yield path
     for (const [name, { type }] of await this.list(path))

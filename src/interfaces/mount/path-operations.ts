@@ -1,5 +1,5 @@
-// The operations of a mount that take paths. Each first holds the places that it needs, and then changes them without waiting, so
-// that no batch sees half of it. The kernel checks permissions.
+// The operations of a mount that take paths. Each first acquires its paths with `Overlay.hold` and then changes them
+// synchronously, so that no commit contains half an operation. The kernel checks permissions.
 
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -9,6 +9,7 @@ import { mountLimits } from './limits.ts'
 import type { OpenFiles, OpenFilesDeps } from './open-files.ts'
 import { nameOf, parentOf, requireDepth, requireNewPath, requireShortName, requireUnicode } from './paths.ts'
 import type { Attributes } from './protocol.ts'
+import type { Rules } from './rules.ts'
 
 export interface OpenFlags {
   isWriter: boolean
@@ -18,18 +19,20 @@ export interface OpenFlags {
 
 /** libfuse renames an open file to such a name instead of deleting it. */
 const hiddenName = /^\.fuse_hidden[0-9a-f]{16}$/
-/** `git clone` gives up if a link has another inode, and copies if there is no link. */
+/** Hard links to git objects are refused, so that `git clone` copies. It aborts if a link gets another inode number. */
 const gitObject = /(^|\/)objects\/([0-9a-f]{2}|pack|info)\//
 
-export class Names {
+export class PathOperations {
   readonly #deps: OpenFilesDeps
   readonly #files: OpenFiles
+  readonly #rules: Rules
   /** The sizes of files that the kernel may have cached. */
   readonly #reported = new Lru<string, number>(mountLimits.pathsRemembered)
 
-  constructor(deps: OpenFilesDeps, files: OpenFiles) {
+  constructor(deps: OpenFilesDeps, files: OpenFiles, rules: Rules) {
     this.#deps = deps
     this.#files = files
+    this.#rules = rules
   }
 
   async stat(path: string): Promise<Inode | undefined> {
@@ -45,7 +48,7 @@ export class Names {
     return await this.#deps.contents.target(content)
   }
 
-  /** Lends an inode that may be changed. */
+  /** Holds the inode at a path while `work` runs, which may modify it. */
   async use<T>(path: string, work: (inode: Inode) => T): Promise<T> {
     using holds = new DisposableStack()
     return work(this.#files.unnamed.get(nameOf(path)) ?? existing((await this.#deps.overlay.hold(path, holds)).inode))
@@ -53,10 +56,10 @@ export class Names {
 
   async open(path: string, flags: OpenFlags): Promise<number> {
     if (flags.truncates) await this.#files.requireRoom()
-    // The kernel may have cached a name that has gone. It looks again, and creates the file if the program asked for that.
+    // The kernel may have cached a deleted name. On ESTALE it repeats the lookup, and creates the file if requested.
     if (!this.#files.unnamed.has(nameOf(path)) && !(await this.#deps.overlay.find(path))) throw errno('ESTALE')
     return await this.use(path, (inode) => {
-      // With the size of an earlier version, the kernel would cut reads short and append in the middle. This makes it look again.
+      // With a stale size, the kernel would cut reads short and append in the middle. ESTALE makes it refresh the size.
       const isStale = (this.#reported.get(path) ?? inode.content.sizeBytes) !== inode.content.sizeBytes
       if (isStale && !inode.isTouched && inode.handles === 0 && this.#reported.delete(path)) throw errno('ESTALE')
       return this.#open(inode, flags)
@@ -169,7 +172,10 @@ export class Names {
     return inode
   }
 
-  /** Notes that a directory has lost an entry. Returns it if it must be written to outlast its last one. */
+  /**
+   * Updates the times of a directory that lost an entry. If it existed only through its contents (`isImplied`), returns
+   * it to be committed, so that it does not vanish when empty.
+   */
   #leave(parent: Place): Place[] {
     const inode = parent.inode!
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
@@ -185,7 +191,8 @@ export class Names {
   async #holdNew(path: string, holds: DisposableStack): Promise<Held> {
     requireNewPath(path)
     const held = await this.#hold(path, holds)
-    // A long name from another machine can be saved over. A new one could be neither kept as a local file nor always shared.
+    // An existing overlong name from another machine may be overwritten. A new one is refused, because it could not be
+    // stored as a local file, and cannot always be shared.
     if (!held.place.inode && held.place.before === null) requireShortName(path)
     return held
   }
@@ -208,6 +215,7 @@ export class Names {
       if (moves.length >= mountLimits.movedPathsMax) throw errno('EXDEV')
       moves.push([await overlay.hold(path, holds), await overlay.hold(next, holds)])
     }
+    await this.#rules.keepIgnored(moves.filter(([{ path, inode }]) => inode && path !== from))
     return moves.filter(([{ inode }]) => inode)
   }
 }

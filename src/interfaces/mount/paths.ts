@@ -10,7 +10,7 @@ export function requireShortName(path: string): void {
   if (Buffer.byteLength(nameOf(path)) > limits.nameBytesMax) throw errno('ENAMETOOLONG')
 }
 
-/** Bytes that are not UTF-8 arrive as U+FFFD, so different names would become one. */
+/** Throws EILSEQ for invalid UTF-8. Such bytes arrive as U+FFFD, so different names would collide. */
 export function requireUnicode(text: string): void {
   if (text.includes('\ufffd')) throw errno('EILSEQ')
 }
@@ -24,5 +24,5 @@ export function requireNewPath(path: string): void {
   requireDepth(path)
 }
 
-/** In the staging directory of a mount, the directory of its local files. */
+/** The name of the staging subdirectory for files that stay on this machine (see local-files.ts). */
 export const localName = 'local'

@@ -1,4 +1,4 @@
-// What a peer and the process of one of its mounts say to each other. Both come from one installation, so it has no versions.
+// The calls between a peer and a mount's process. Both come from one installation, so the protocol is not versioned.
 // Paths start at the top of the folder, with `/` between levels; the top is the empty path.
 import type { Extent } from './extents.ts'
 
@@ -18,7 +18,7 @@ export interface Attributes {
 export interface Entry extends Attributes {
   /** When it, or anything below it, was last written. */
   changedMs: number
-  /** Names the version, so that a change replaces only what it has seen. */
+  /** Identifies the version, so that a change replaces only the version that it is based on. */
   tag: string
   /** The machine that wrote it. */
   writer?: string | undefined
@@ -27,9 +27,9 @@ export interface Entry extends Attributes {
   isFrozen?: true | undefined
   /** A directory that exists only while it has contents. */
   isImplied?: true | undefined
-  /** Of a conflict copy. */
+  /** Marks a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
-  /** Of a file or link that only this machine has. Its `tag` is empty. */
+  /** Set for a file or link that only this machine has. Its `tag` is then empty. */
   local?: { sizeBytes: number; target?: string | undefined } | undefined
 }
 
@@ -40,68 +40,70 @@ export type Unstored = { sizeBytes: number; extents: readonly Extent[] } | { tar
 
 export interface Change {
   path: string
-  /** The tag of what it replaces. */
+  /** The tag of the version that this change replaces; null if there is none. */
   before: string | null
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Entry, 'stored' | 'copyOfMs'>) | undefined
   from?: { path: string; tag: string } | undefined
-  /** Its writer has not seen what the folder has at the path. If that is something else, this becomes a conflict copy. */
+  /** The writer has not seen the folder's entry at this path. If the two differ, this becomes a conflict copy. */
   isBeside?: true | undefined
 }
 
 /** Changes that are staged on this machine and not in the folder yet. */
 export interface Pending {
   paths: number
-  /** Of those, files that wait for a program to close them. */
+  /** How many of `paths` are files that a program has yet to close. */
   open: number
   /** Why the last attempt to share some of them failed. */
   why?: string | undefined
-  /** Set if some files are only on this machine. `stranded`: the first of those that no rule excludes. */
+  /** Set if some files are only on this machine. `stranded` lists up to `pathsNamed` of them that no rule excludes. */
   local?: { stranded: string[] } | undefined
 }
 
-/** Where a mount that lacks room can get some. */
+/** The peer's response to a mount that is short of disk space. */
 export interface Room {
   /** An added disk that can take staged files: its directory of blocks, and its free space. */
   disk?: { directory: string; freeBytes: number; totalBytes: number } | undefined
-  /** While other machines are taking copies of what was written here: the bytes that this peer has sent. */
+  /** The total bytes that the peer has sent. Set only while other machines are copying content written here. */
   sentBytes?: number | undefined
 }
 
 /** What the mount asks of the peer. */
 export interface PeerCalls {
-  /** With `isAll`, the entries are the whole directory of the path. */
+  /** Looks up one path. If `isAll` is true, `entries` is the complete listing of its parent directory. */
   lookup(path: string): Promise<{ entries: NamedEntry[]; isAll: boolean }>
-  /** One page of a directory. The caller must ask for all. */
+  /** Returns one page of a directory. The caller must continue until no cursor is returned. */
   list(page: { path: string; cursor?: number | undefined }): Promise<{ entries: NamedEntry[]; cursor?: number }>
-  /** This and `read` reject with the codes of `interim` (read-limits.ts) while they continue, and must then be repeated. */
+  /** While still fetching, this and `read` reject with a code of `interim` (read-limits.ts), and must be repeated. */
   readLink(cid: string): Promise<string>
   read(range: { cid: string; offset: number; length: number }): Promise<Uint8Array>
-  /** The results are protected from garbage collection until the next `store` or `commit` ends. */
+  /** Adds contents to the store. They are protected from garbage collection until the next `store` or `commit` ends. */
   store(contents: Unstored[]): Promise<(Stored | { why: string })[]>
-  /** Makes one durable change of the folder. Returns the new tags, in order. */
+  /** Commits the changes durably, as one. Returns each path's new tag, or null for a deletion or a conflict copy. */
   commit(changes: Change[]): Promise<(string | null)[]>
-  /** Frees what the store need not keep. */
+  /** Frees disk space by garbage collection, and by shrinking the cache if necessary. */
   makeRoom(): Promise<void>
   room(): Promise<Room>
   /** The parsed ignore files of the folder. Throws if one cannot be read. */
   rules(): Promise<string[]>
-  /** Renames through the kernel. A process that called its own mount could not be killed meanwhile. */
+  /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
+  locate(directories: string[]): Promise<[path: string, now: string][]>
+  /** Renames through the kernel. The peer does this: a process cannot be killed while it calls its own mount. */
   rename(paths: { from: string; to: string }): Promise<void>
   report(pending: Pending): Promise<void>
 }
 
 /** What the peer asks of the mount. */
 export interface MountCalls {
-  /** Comes first. Takes over the changes that an earlier process left in this directory, and begins to share them. */
+  /** Must be called first. Takes over the changes that an earlier process staged here, and begins to share them. */
   open(stagingDirectory: string): Promise<Pending>
   /** Throws with the codes of fuse-napi, such as EFUSEDEVICE. */
   mount(options: { path: string; name: string; isReadOnly: boolean }): Promise<void>
-  /** The folder has another state. */
+  /** Reports that the folder has changed. */
   changed(): Promise<void>
   /** Shares the changes of closed files now. Returns what remains. */
   flush(): Promise<Pending>
-  /** Files were put among the local ones. Shares those that no rule excludes, and returns what remains. */
+  /** Reports that the peer has added local files. Shares those that no rule excludes, and returns what remains. */
   takeIn(): Promise<Pending>
   /** Refuses further changes, treats open files as closed, and makes all staged changes durable. */
   finish(): Promise<void>

@@ -1,4 +1,5 @@
-// Reads stored content through the peer, in chunks. An open file is read ahead by as much as it has been read in sequence.
+// Reads stored content through the peer, in cached chunks. Read-ahead grows with the amount that a program has read
+// sequentially, up to `aheadChunks` and `aheadMs`.
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -9,7 +10,7 @@ import { mountLimits } from './limits.ts'
 import type { PeerCalls } from './protocol.ts'
 import { interim, readLimits } from './read-limits.ts'
 
-interface Place {
+interface ReadRange {
   cid: string
   offset: number
   end: number
@@ -27,7 +28,7 @@ interface Run {
 
 const { chunkBytes } = readLimits
 const indexOf = (offset: number): number => Math.floor(offset / chunkBytes)
-const keyOf = ({ cid, end }: Place, index: number): string =>
+const keyOf = ({ cid, end }: ReadRange, index: number): string =>
   `${cid}/${index}/${Math.min(end, (index + 1) * chunkBytes)}`
 
 export class RemoteReader {
@@ -48,21 +49,21 @@ export class RemoteReader {
     this.#clock = clock
   }
 
-  /** Fills `into`. The file consists of this CID up to `end`. `handle` identifies an open file. */
-  async read(handle: number, place: Place, into: Uint8Array): Promise<void> {
-    const [{ offset }, coming] = [place, [] as Promise<void>[]]
+  /** Fills `into` from `cid` at `offset`. Read-ahead is tracked per open file (`handle`), and stops at `end`. */
+  async read(handle: number, range: ReadRange, into: Uint8Array): Promise<void> {
+    const [{ offset }, coming] = [range, [] as Promise<void>[]]
     let isOver = false
     for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
       const start = index * chunkBytes - offset
-      // At once, since the chunk may be freed, and `into` belongs to FUSE again after a failure.
+      // Copy at once, since the chunk may be freed. After a failure, `into` belongs to FUSE again and is off limits.
       const copy = (chunk: Uint8Array): void => {
         if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
       }
-      const chunk = this.#chunk(place, index)
+      const chunk = this.#chunk(range, index)
       if (chunk instanceof Uint8Array) copy(chunk)
       else coming.push(chunk.then(copy))
     }
-    this.#readAhead(handle, place, into.byteLength)
+    this.#readAhead(handle, range, into.byteLength)
     try {
       if (coming.length > 0) await this.#wait(Promise.all(coming))
     } finally {
@@ -85,8 +86,8 @@ export class RemoteReader {
     return result.finally(() => this.#waiting--)
   }
 
-  #readAhead(handle: number, place: Place, length: number): void {
-    const [{ cid, offset, end }, nowMs] = [place, this.#clock.monotonicMs()]
+  #readAhead(handle: number, range: ReadRange, length: number): void {
+    const [{ cid, offset, end }, nowMs] = [range, this.#clock.monotonicMs()]
     let run = this.#runs.get(handle)
     // The kernel's own read-ahead arrives slightly out of order.
     if (run?.cid !== cid || Math.abs(offset - run.next) > chunkBytes)
@@ -102,17 +103,17 @@ export class RemoteReader {
     const current = indexOf(run.next - 1)
     run.asked = Math.max(run.asked, current)
     while (run.asked < Math.min(current + ahead, indexOf(end - 1)) && this.#requests.size < readLimits.waitingMax)
-      void this.#chunk(place, ++run.asked)
-    // The kernel has cached it.
-    const key = keyOf(place, current - 2)
+      void this.#chunk(range, ++run.asked)
+    // Free a chunk that the reader has passed, since the kernel has cached it.
+    const key = keyOf(range, current - 2)
     const passed = this.#chunks.get(key)
     if (passed && this.#chunks.delete(key)) free(passed)
   }
 
-  #chunk(place: Place, index: number): Uint8Array | Promise<Uint8Array> {
-    const [{ cid, end }, offset] = [place, index * chunkBytes]
+  #chunk(range: ReadRange, index: number): Uint8Array | Promise<Uint8Array> {
+    const [{ cid, end }, offset] = [range, index * chunkBytes]
     const length = Math.min(chunkBytes, end - offset)
-    return this.#cached(keyOf(place, index), () => this.#peer.read({ cid, offset, length }))
+    return this.#cached(keyOf(range, index), () => this.#peer.read({ cid, offset, length }))
   }
 
   #cached(key: string, call: () => Promise<Uint8Array>): Uint8Array | Promise<Uint8Array> {

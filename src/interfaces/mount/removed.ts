@@ -1,9 +1,9 @@
-// Ignored paths that a program has deleted in this mount, and that the folder has. As in a directory, the deletion stays on this machine.
+// Records the ignored paths that were deleted in this mount but still exist in the folder. As in a shared directory,
+// such a deletion is not shared, so the mount only hides the path.
 import { existsSync, readFileSync } from 'node:fs'
-import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parentOf } from './paths.ts'
-import { syncPath } from './staging.ts'
+import { replaceFile } from './replace-file.ts'
 
 export class RemovedPaths {
   readonly #file: string
@@ -18,19 +18,17 @@ export class RemovedPaths {
     return this.#paths.size === 0
   }
 
-  /** True also for what is below one. */
+  /** True if the path or one of its ancestors was removed. */
   has(path: string): boolean {
     return !this.isEmpty && path !== '' && (this.#paths.has(path) || this.has(parentOf(path)))
   }
 
-  /** Returns whether anything has changed. */
+  /** Adds paths, drops those for which `stays` is false, and saves the set. Returns whether it changed. */
   async update(added: readonly string[], stays: (path: string) => boolean = () => true): Promise<boolean> {
     const all = new Set([...this.#paths, ...added].filter(stays))
     const next = new Set([...all].filter((path) => !all.has(parentOf(path))))
     if (next.symmetricDifference(this.#paths).size === 0) return false
-    await writeFile(`${this.#file}.new`, Array.from(next, (path) => `${path}\0`).join(''))
-    await syncPath(`${this.#file}.new`)
-    await rename(`${this.#file}.new`, this.#file)
+    await replaceFile(this.#file, Array.from(next, (path) => `${path}\0`).join(''))
     this.#paths = next
     return true
   }

@@ -1,5 +1,6 @@
-// Gives a path its new version while programs still read the old one. The kernel has one size and one page cache for both until the
-// open file gets another name, and libfuse offers only a rename for that. A file that is open for writing keeps its path until closed.
+// Lets a path show its new version while programs still read the old one. The kernel would use one size and one page
+// cache for both, so the open file is renamed to a hidden name, which is the only way that libfuse offers to separate
+// them. A file that is open for writing keeps its path until it is closed.
 import { Turns } from '../../base/turns.ts'
 import { errno } from './errno.ts'
 import type { Place } from './inode.ts'
@@ -9,7 +10,7 @@ import { childOf, nameOf, parentOf } from './paths.ts'
 
 const prefix = '.potluck-replaced-'
 
-/** Such a rename never changes the folder, even if it reaches a later process. */
+/** True for a rename that `ReplacedFiles` requested. It never changes the folder, even in a later process. */
 export const isReplacement = (to: string): boolean => nameOf(to).startsWith(prefix)
 
 export class ReplacedFiles {
@@ -25,7 +26,7 @@ export class ReplacedFiles {
     this.#files = files
   }
 
-  /** Never throws. A file that cannot be renamed shows its old version until it is closed. */
+  /** Renames outdated open files. Never throws: after a failure, the path shows the old version until it is closed. */
   check(): Promise<void> {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
@@ -39,7 +40,7 @@ export class ReplacedFiles {
     if (asked?.from !== from || asked.to !== to) throw errno('EINVAL')
     if (!isOnlyRead(asked.place) || asked.place.holds > 0) throw errno('EBUSY')
     this.#files.unnamed.set(nameOf(to), asked.place.inode!)
-    // Writes to it would reach no path.
+    // The old version no longer has a path, so writes to it would be lost.
     asked.place.inode!.isFrozen = true
     this.#deps.overlay.drop(asked.place)
   }

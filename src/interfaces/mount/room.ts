@@ -1,23 +1,23 @@
-// Makes a write wait for room in the staging directory. Space returns as staged files are shared, as other machines take their
-// copies, and from the cache. A write fails only when nothing has moved for a while.
+// Makes a write wait for space in the staging directory. Space is freed as staged files are shared, as other machines
+// fetch their copies, and by eviction from the cache. A write fails only after a period without progress.
 import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
-import type { Committer } from './committer.ts'
+import type { MountCommitter } from './committer.ts'
 import { errno } from './errno.ts'
 import { mountLimits } from './limits.ts'
 import type { PeerCalls } from './protocol.ts'
-import type { Staging } from './staging.ts'
+import type { StagedFiles } from './staging.ts'
 
 interface RoomDeps {
   peer: PeerCalls
   clock: Clock
-  staging: Staging
-  committer: Committer
+  staging: StagedFiles
+  committer: MountCommitter
 }
 
 export class StagingRoom {
   readonly #deps: RoomDeps
-  /** Until then, writes that find the disk full do not wait again. */
+  /** After a wait has failed, writes that find the disk full fail at once until this time. */
   #fullUntilMs = 0
 
   constructor(deps: RoomDeps) {
@@ -34,7 +34,7 @@ export class StagingRoom {
     return disk && disk.freeBytes / 2 > own.freeBytes ? { ...disk, freeBytes: disk.freeBytes / 2 } : own
   }
 
-  /** To be called when `Staging.take` has refused. Throws ENOSPC. */
+  /** Waits until `bytes` can be reserved, or throws ENOSPC. Call it when `StagedFiles.take` has returned false. */
   async wait(bytes: number): Promise<void> {
     const { clock, committer, peer, staging } = this.#deps
     if (clock.monotonicMs() < this.#fullUntilMs) throw errno('ENOSPC')

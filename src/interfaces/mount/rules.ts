@@ -1,24 +1,30 @@
-// Decides which changes of a mount stay on this machine, by the rules of a shared directory, and finds the local files that no rule
-// keeps here any more. As in a directory, a new rule applies from the moment when it is saved.
-import { posix } from 'node:path'
+// Decides which changes of a mount stay on this machine, by the same ignore rules as in a shared directory, and finds
+// the local files that are no longer ignored. A new rule applies as soon as it is saved.
+
+import { existsSync, readFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
 import { sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
+import { MovedPaths } from '../../folders/ignore/moved-paths.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
+import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
-import type { Taken } from './batch.ts'
+import type { BatchEntry } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
-import type { Databases } from './databases.ts'
+import type { MountDatabases } from './databases.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { isFragment } from './fragments.ts'
+import type { Place } from './inode.ts'
 import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
-import { childOf, nameOf } from './paths.ts'
+import { childOf, nameOf, parentOf } from './paths.ts'
 import type { PeerCalls } from './protocol.ts'
 import type { RemovedPaths } from './removed.ts'
+import { replaceFile } from './replace-file.ts'
 
 interface RulesDeps {
   peer: PeerCalls
@@ -27,23 +33,31 @@ interface RulesDeps {
   local: LocalFiles
   removed: RemovedPaths
   contents: ContentReader
-  databases: Databases
+  databases: MountDatabases
 }
 
 export class Rules {
-  /** Local files that no rule excludes: fragments, unmerged logs, and those that a read-only mount cannot share. */
+  /** Local files that are not ignored: incomplete files, unmerged SQLite logs, and files in a read-only mount. */
   readonly stranded = new Set<string>()
   readonly #deps: RulesDeps
+  readonly #moved: MovedPaths
+  #isRead = false
   #text = ''
   #ignores = ignoring('')
-  /** The rules by which the local files were last gone through. */
+  #systemFiles = new SystemFiles('')
+  /** The rules that applied when `released` last scanned the local files. */
   #walkedText: string | undefined
 
-  constructor(deps: RulesDeps) {
+  constructor(deps: RulesDeps, directory: string) {
     this.#deps = deps
+    const file = join(directory, 'moved-ignores')
+    this.#moved = new MovedPaths(existsSync(file) ? readFileSync(file) : undefined, (bytes) => replaceFile(file, bytes))
   }
 
-  /** Returns why the folder's rules cannot be read; only their own files may be shared then. Throws if those of this mount cannot. */
+  /**
+   * Loads the ignore rules. If the folder's rules are unreadable, returns the reason, and only rule files may then be
+   * shared. Throws if the mount's own rule files are unreadable.
+   */
   async read(): Promise<string | undefined> {
     const { peer, overlay, local } = this.#deps
     const own: string[] = []
@@ -59,33 +73,53 @@ export class Rules {
     const shared = await peer.rules().catch(sentenceOf)
     if (typeof shared === 'string') return shared
     const text = rulesText([...own, ...shared], syncthing)
-    if (text !== this.#text) [this.#text, this.#ignores] = [text, ignoring(text)]
+    if (text !== this.#text || !this.#isRead) await this.#moved.setRules(text)
+    this.#isRead = true
+    if (text !== this.#text)
+      [this.#text, this.#ignores, this.#systemFiles] = [text, ignoring(text), new SystemFiles(text)]
     return undefined
   }
 
-  /** A conflict copy of an ignored file has its secrets too. */
+  /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
   readonly ignores = (path: string, isFolder: boolean): boolean => {
     const original = path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
+    if (this.#moved.has(path) || this.#moved.has(original)) return true
     return this.#ignores(path, isFolder) || (original !== path && this.#ignores(original, isFolder))
   }
 
-  async isLocal({ path, now, origin, content, stored }: Taken): Promise<boolean> {
+  /** Keeps the ignored files of a directory ignored. Call it before the rename, with the old and new places of its contents. */
+  async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
+    if (!this.#isRead && this.#deps.local.mayExist) await this.read().catch(() => {})
+    if (!this.#moved.mayApply) return
+    const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) =>
+      before !== null && !this.#deps.local.entryAt(path) ? 'shared' : 'local',
+    )
+    const found = local.flatMap(([{ path, inode }, next]) =>
+      this.ignores(parentOf(path), true) ? [] : (this.#moved.after(path, next.path, inode!.type === 'folder') ?? []),
+    )
+    const taken = new Set(shared.map(([, next]) => next.path))
+    await this.#moved.update(found, ({ path }) => !taken.has(path))
+  }
+
+  async isLocal({ path, now, origin, content, stored }: BatchEntry): Promise<boolean> {
     if (!now) return false
     const isFolder = now.type === 'folder'
     if (isNeverShared(path)) return true
-    // What the folder has in spite of a rule stays there while it is only carried along with its directory.
+    // An ignored entry that is already in the folder stays shared if it only moves with its directory.
     const isCarried =
       origin && (isFolder || stored) && origin.cid === stored?.cid && nameOf(origin.path) === nameOf(path)
     if (this.ignores(path, isFolder)) return !(isCarried && this.ignores(origin.path, isFolder))
+    if (this.#systemFiles.has(path, isFolder) && !(isCarried && this.#systemFiles.has(origin.path, isFolder)))
+      return !(await this.#deps.entries.lookup(path))
     if (now.type !== 'file' || isCarried) return false
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
 
   /** Keeps the deletions of ignored paths on this machine, except those of files that have moved within the folder. */
-  async keepDeletions(batch: readonly Taken[]): Promise<void> {
+  async keepDeletions(batch: readonly BatchEntry[]): Promise<void> {
     const { entries, removed } = this.#deps
     const moved = new Set(batch.flatMap(({ origin, local }) => (origin && !local ? origin.path : [])))
-    const kept: Taken[] = []
+    const kept: BatchEntry[] = []
     for (const one of batch.filter(({ path, now }) => !now && !moved.has(path) && this.#mayIgnore(path))) {
       const shared = await entries.lookup(one.path)
       if (shared && this.ignores(one.path, shared.type === 'folder')) kept.push(one)
@@ -96,12 +130,12 @@ export class Rules {
 
   readonly #mayIgnore = (path: string): boolean => this.ignores(path, true) || this.ignores(path, false)
 
-  /** The next call of `released` goes through the local files. */
+  /** Makes the next call of `released` scan the local files even if the rules are unchanged. */
   forgetWalk(): void {
     this.#walkedText = undefined
   }
 
-  /** The local paths that are to be shared now. It does not enter ignored directories. */
+  /** Returns the local paths that are no longer ignored and should be shared. Scans only if the rules have changed. */
   async released(): Promise<string[]> {
     const { local, removed, overlay } = this.#deps
     if (this.#walkedText === this.#text) return []
@@ -112,7 +146,7 @@ export class Rules {
     for (const directory of waiting)
       for (const path of local.namesIn(directory).map((name) => childOf(directory, name))) {
         const isFolder = local.entryAt(path)?.type === 'folder'
-        if (this.ignores(path, isFolder)) continue
+        if (this.ignores(path, isFolder) || this.#systemFiles.has(path, isFolder)) continue
         if (isFolder && local.namesIn(path).length > 0) waiting.push(path)
         else if (isFragment(path) || isFrozen || (await overlay.find(path))?.isFrozen) this.stranded.add(path)
         else found.push(path)
@@ -121,7 +155,7 @@ export class Rules {
     return found
   }
 
-  /** For `Pending`. */
+  /** The value of `Pending.local`. */
   get report(): { stranded: string[] } | undefined {
     const { local } = this.#deps
     for (const path of this.stranded) if (!local.entryAt(path)) this.stranded.delete(path)

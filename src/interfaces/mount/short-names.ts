@@ -18,7 +18,7 @@ export class ShortNames {
     this.#overlay = overlay
   }
 
-  /** An entry that really has the short name keeps it. */
+  /** Lists a directory with long names shortened. If a real name equals a shortened one, the real one wins. */
   async list(directory: string): Promise<[string, Pick<Attributes, 'type'>][]> {
     const entries = await this.#overlay.list(directory)
     return [...entries].flatMap(([name, entry]) => {
@@ -28,7 +28,7 @@ export class ShortNames {
     })
   }
 
-  /** The path in the folder for one that the kernel gives. */
+  /** Converts a path from the kernel to a path in the folder, expanding shortened names. */
   readonly inner = async (given: string): Promise<string> => {
     if (!mark.test(given)) return given.slice(1)
     let path = ''

@@ -1,6 +1,6 @@
 // The files that hold written bytes until the folder has them. They are sparse: each byte has the offset that it has in the user's
 // file. Reads and writes are synchronous, since they go to the page cache and must not interleave with changes of extents.
-// A file for which the home has no room is on an added disk, and is a symbolic link here.
+// If the home directory lacks space, a file is stored on an added disk, with a symbolic link in the staging directory.
 
 import {
   closeSync,
@@ -28,23 +28,23 @@ import { mountLimits } from './limits.ts'
 
 export interface StagedFile {
   readonly name: string
-  /** While it takes writes. */
+  /** Open only while the file accepts writes. */
   fd: number | undefined
-  /** At least what it takes on the disk. */
+  /** An upper bound of the file's disk usage. */
   bytes: number
   endBytes: number
   unsyncedWrites: number
-  /** The directory on an added disk that has it. */
+  /** The file's directory, if it is on an added disk. */
   spill?: string | undefined
 }
 
-export class Staging {
+export class StagedFiles {
   readonly directory: string
   readonly #files = new Map<string, StagedFile>()
   #lastNumber = 0
   #uncheckedBytes = 0
   #unsyncedNames = 0
-  /** Where new files go, if not here. */
+  /** The directory on an added disk for new files. Undefined while they are created in `directory`. */
   #spill: string | undefined
 
   constructor(directory: string) {
@@ -69,12 +69,12 @@ export class Staging {
     return file
   }
 
-  /** False once new bytes go to another disk. */
+  /** False if staging has switched disks since the file was created, so that further writes need a new file. */
   takesWrites({ spill }: StagedFile): boolean {
     return spill === this.#spill
   }
 
-  /** Gives a file that never changes a name here, and returns that. */
+  /** Hard-links or copies an immutable file into the staging directory, and returns its name there. */
   adopt(path: string): string {
     const name = stagedPrefix + ++this.#lastNumber
     try {
@@ -87,7 +87,7 @@ export class Staging {
     return name
   }
 
-  /** Sends new bytes to the disk with this directory of blocks, if that is there and has more room than the home. */
+  /** Stages new files beside this block directory, if it exists and has more free space than the home directory. */
   spillTo(blocks: string | undefined): void {
     const isBetter =
       blocks !== undefined && existsSync(blocks) && this.space(blocks).freeBytes > this.space(this.directory).freeBytes
@@ -121,7 +121,7 @@ export class Staging {
     file.fd = undefined
   }
 
-  /** Calls must not overlap. */
+  /** Syncs the named files and the staging directory to disk. Calls must not overlap. */
   async sync(names: Iterable<string>): Promise<void> {
     const unsyncedNames = this.#unsyncedNames
     await eachOf(this.#unsynced(names), 4, async (file) => {
@@ -134,7 +134,7 @@ export class Staging {
     this.#unsyncedNames -= unsyncedNames
   }
 
-  /** The same without letting anything else run. */
+  /** A synchronous variant of `sync`, so that no write can interleave. */
   syncNow(names: Iterable<string>): void {
     for (const name of [...this.#unsynced(names).map((file) => file.name), '.']) {
       const fd = openSync(join(this.directory, name), 'r')
@@ -156,7 +156,7 @@ export class Staging {
     })
   }
 
-  /** Every staged byte needs room for its copy in the store too, or it could never be shared. */
+  /** The disk's size and the space left for writes. Each byte counts twice, since sharing copies it into the store. */
   space(directory = this.#spill && existsSync(this.#spill) ? this.#spill : this.directory): {
     totalBytes: number
     freeBytes: number
@@ -167,7 +167,7 @@ export class Staging {
     return { totalBytes: blocks * bsize, freeBytes: Math.max(0, Math.floor((bavail * bsize - promised) / 2)) }
   }
 
-  /** False if the disk has no room for that many bytes. */
+  /** Reserves space for a write. Returns false if the disk has too little. */
   take(bytes: number): boolean {
     if (this.#spill && this.#uncheckedBytes < bytes && !existsSync(this.#spill)) this.#spill = undefined
     if (this.#uncheckedBytes < bytes)

@@ -1,5 +1,5 @@
-// The clock of the page, in one place. What it shows of time is taken from here, and what waits waits here. It goes by the clock of the
-// peer: a browser on another machine may be years off, and a link for a week would have ended before it began.
+// The current time and the timers of the page. The time follows the peer's clock: a browser on another machine may be
+// years off, and would then create a one-week link that has already expired.
 
 /** How far the browser is ahead of the peer. */
 const aheadMs = await fetch('/health').then(
@@ -7,7 +7,7 @@ const aheadMs = await fetch('/health').then(
   () => 0,
 )
 
-/** The peer tells whole seconds. */
+/** Small differences are ignored, because the `Date` header has only whole seconds. */
 const isWrong = Math.abs(aheadMs) > 60_000
 
 export const nowMs = () => Date.now() - (isWrong ? aheadMs : 0)

@@ -15,7 +15,7 @@ export function kindOf(name) {
   return Object.keys(kinds).find((kind) => kinds[kind].split(' ').includes(ending)) ?? 'file'
 }
 
-/** The part of the pass that can only read files; see src/interfaces/http/sessions.ts. */
+/** The part of the session credential that permits only reading files; see src/interfaces/http/sessions.ts. */
 const fileKey = () => pass().slice(0, 22)
 
 /**
@@ -42,14 +42,14 @@ export async function textOf(file, { most = 200_000, signal } = {}) {
   return { text: decoded(bytes.subarray(0, most)), isCut: bytes.byteLength > most }
 }
 
-/** Old files, and those of Windows, are often not UTF-8. */
+/** Decodes as UTF-16 if there is a byte order mark, else as UTF-8, else as Windows-1252, which old files often use. */
 function decoded(bytes) {
   const [first, second] = bytes
   const wide =
     first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined
   if (wide) return new TextDecoder(wide).decode(bytes)
   try {
-    // The end may be inside a character.
+    // `stream` tolerates a character that is cut off at the end.
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true })
   } catch {
     return new TextDecoder('windows-1252').decode(bytes)

@@ -1,4 +1,4 @@
-// How a paired device gets into the page, and what it sees when it cannot: a code that was used or has expired, or a revoked key.
+// Signs a paired device in to the page, and shows why if that fails: a used or expired pairing code, or a revoked key.
 import { html } from 'htm/preact'
 import { useEffect } from 'preact/hooks'
 import { sayWrong } from './parts/notice.js'
@@ -12,7 +12,7 @@ const codeInAddress = () => /^#pair=(.+)$/.exec(location.hash)?.[1]
 
 /** Gives `{ isIn, device }` or `{ isIn, refusal }`. A device that is paired already stays so if its new code is refused. */
 export async function enterDevice() {
-  // A link that is opened in this tab changes only the fragment.
+  // A pairing link that is opened in this tab changes only the fragment, so reload to use it.
   addEventListener('hashchange', () => codeInAddress() && location.reload())
   /** @type {(code?: string) => Promise<{ isIn: boolean, device?: object, refusal?: Refusal }>} */
   const attempt = (code) =>
@@ -23,7 +23,7 @@ export async function enterDevice() {
   const code = codeInAddress()
   const first = await attempt(code)
   if (!code) return first
-  // After any other failure the code is still good, and loading the page again retries it.
+  // Remove a used or refused code from the URL. After any other failure it stays, so that a reload retries it.
   if (!first.refusal || first.refusal.code === 'PAIRING_REFUSED') history.replaceState(null, '', '/#/')
   if (!first.refusal) return first
   const resumed = await attempt()

@@ -1,4 +1,5 @@
-// The entries of a directory, as many as have been needed so far. The peer sorts them, and sends them again only if they changed.
+// Loads the entries of a directory page by page, as they are needed. The peer sorts them, and resends loaded entries
+// only if the directory has changed.
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { after, nowMs } from './clock.js'
 import { ask } from './peer.js'
@@ -15,7 +16,7 @@ export class Pager {
   #wanted = firstPage
   #turn = Promise.resolve()
   #isQueued = false
-  /** A large directory that changes all the time is loaded during a tenth of that time. */
+  /** The earliest time of the next automatic refresh, so that at most about a tenth of the time is spent loading. */
   #restUntilMs = 0
   #stop = new AbortController()
   #args
@@ -85,7 +86,7 @@ export class Pager {
 }
 
 /**
- * Asks again whenever `mark` changes.
+ * Loads a directory's listing, and refreshes it whenever the string `mark` changes.
  * @param {{ name: string, path: string[], order: Order, mark?: string }} place
  */
 export function useListing({ name, path, order, mark }) {

@@ -1,6 +1,6 @@
-// What the peer tells while the page is open: one store for all views. A view takes what it shows with `useLive`, and is drawn anew when
-// that changes. The connection ends while nobody looks at the page, since a browser has few of them for all its tabs, and goes on
-// where it was; while the peer is away the page keeps what it knew, and says so.
+// One store for the state that the peer sends as events. A view selects a part with `useLive`, and renders again when
+// that part changes. A hidden page disconnects, because all tabs share a few connections, and later resumes from the
+// last event. While the peer is unreachable, the page keeps the last state and shows a warning.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after, nowMs } from './clock.js'
 import { ask, pass } from './peer.js'
@@ -10,8 +10,9 @@ const silentMs = 30_000
 const retryMs = 2_000
 
 /**
- * `link` is how the peer is reached: `connecting`, `live`, `lost` or `refused`. `status`, `members`, `folders` and `traffic` are the
- * last events of those topics, undefined until the first has come. `isOutdated`: the peer runs another release than the page.
+ * `link` is the state of the connection: `connecting`, `live`, `lost` or `refused`. `status`, `members`, `folders` and
+ * `traffic` are the latest events of those topics, undefined until the first arrives. `isOutdated` means that the
+ * peer's potluck version has changed since the page was loaded.
  */
 let state = { link: 'connecting' }
 const listeners = new Set()
@@ -44,7 +45,7 @@ export const useDevice = () => useLive((live) => live.device)
 /** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */
 export const useIsConnected = () => useLive((live) => live.link === 'live')
 
-/** The present moment, drawn anew each half minute: for texts such as `3 minutes ago`. Or more often, to look again at what no event tells. */
+/** The current time, with a new render every `everyMs`. Used for texts such as `3 minutes ago`, and for polling. */
 export function useNow(everyMs = 30_000) {
   const [now, set] = useState(nowMs)
   useEffect(() => after(everyMs, () => set(nowMs())), [now])
@@ -79,27 +80,27 @@ function connect() {
   for (const topic of ['status', 'members', 'folders', 'traffic'])
     source.addEventListener(topic, ({ data, lastEventId }) => {
       since = lastEventId
-      hear()
-      take(topic, JSON.parse(data))
+      resetIdleTimer()
+      applyEvent(topic, JSON.parse(data))
     })
-  source.onerror = () => void lose()
-  hear()
+  source.onerror = () => void onConnectionLost()
+  resetIdleTimer()
 }
 
-function take(topic, value) {
-  // What was loaded belongs to the release that ran then.
+function applyEvent(topic, value) {
+  // The loaded scripts belong to the release that served them, so another version makes the page outdated.
   const isNewer = topic === 'status' && state.status && state.status.version !== value.version
   change({ link: 'live', [topic]: value, ...(isNewer && { isOutdated: true }) })
 }
 
-/** A machine that slept finds a connection that looks well and is dead. */
-function hear() {
+/** Restarts the idle timeout. After a machine has slept, a dead connection can still appear open. */
+function resetIdleTimer() {
   cancelSilence()
-  cancelSilence = after(silentMs, () => void lose())
+  cancelSilence = after(silentMs, () => void onConnectionLost())
 }
 
-/** An event stream does not say why it ended: a plain question does. */
-async function lose() {
+/** Handles a lost connection. An event stream does not report why it ended, so an ordinary request finds out. */
+async function onConnectionLost() {
   disconnect()
   const again = document.hidden ? undefined : after(retryMs, connect)
   const code = await ask(state.device ? 'status' : 'machines').then(

@@ -1,10 +1,10 @@
 // The page of a running peer, as people see it in a browser. Nothing is built: the browser loads these files as they are.
 //
-// How a view is made: a file in `views/` exports a component; a row in `views` below gives it a name, which is the first part of its
-// address (`#/folders`), a title and an icon. Live data comes from `useLive` (live.js), everything else from `ask` and `follow`
-// (peer.js), which run the same operations as commands do: what is missing there is declared in src/api first. Figures become words in
-// words.js, what several views show is in `parts/`, and colours and distances are variables at the top of style.css. Text goes
-// into templates as it is: whatever it holds, it is shown and never run.
+// To add a view, export a component from a file in `views/`, and give it a name, title and icon in `allViews` below.
+// The name is the first part of its address (`#/folders`). Live data comes from `useLive` (live.js). Other data comes
+// from `ask` and `follow` (peer.js), which run the same operations as the CLI; declare new ones in src/api first.
+// words.js formats numbers, `parts/` has shared components, and colours and spacing are variables in style.css.
+// Text needs no escaping: templates never interpret it as markup.
 import { html, render } from 'htm/preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
 import { DeviceDoor, enterDevice } from './device-door.js'
@@ -22,7 +22,7 @@ import { Search } from './views/search.js'
 import { Settings } from './views/settings.js'
 import { showBidiControls } from './visible-text.js'
 
-/** In the order in which people see them. A view gets the rest of the address as `names`, and what stands behind `?` as `query`. */
+/** In navigation order. A view gets the remaining path segments as `names`, and the query string as `query`. */
 const allViews = [
   { name: 'home', title: 'Home', icon: 'home', View: Home },
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
@@ -44,14 +44,14 @@ function Page({ isIn, refusal }) {
   const view = views.find((one) => one.name === name) ?? views[0]
   useEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
-  if (failure) return html`<${Unfit} />`
+  if (failure) return html`<${Outdated} />`
   if (isDevicePage && (!isIn || link === 'refused')) return html`<${DeviceDoor} refusal=${refusal} />`
-  if (!isIn || link === 'refused') return html`<${Door} refusal=${refusal} />`
+  if (!isIn || link === 'refused') return html`<${SignedOut} refusal=${refusal} />`
   return html`<${Frame} views=${views} view=${view}><${view.View} names=${names} query=${query} /><//>`
 }
 
-/** What somebody sees whom the peer does not know. */
-const Door = ({ refusal }) => html`
+/** Shown to a browser that is not signed in. */
+const SignedOut = ({ refusal }) => html`
   <main class="alone">
     <img src="/page/icon.svg" alt="" width="56" height="56" />
     <h1>This page is private</h1>
@@ -60,8 +60,8 @@ const Door = ({ refusal }) => html`
   </main>
 `
 
-/** Most likely the peer is another release now, and says what this page does not know. */
-const Unfit = () => html`
+/** Shown when rendering throws, most likely because an updated peer sends data that this page does not understand. */
+const Outdated = () => html`
   <main class="alone">
     <img src="/page/icon.svg" alt="" width="56" height="56" />
     <h1>This page is out of date</h1>
@@ -70,7 +70,7 @@ const Unfit = () => html`
   </main>
 `
 
-// A browser would leave the page and open what is dropped where nothing takes it.
+// By default, a browser leaves the page to open a file that is dropped outside a drop target.
 for (const type of ['dragover', 'drop'])
   addEventListener(type, (event) => event.dataTransfer.types.includes('Files') && event.preventDefault())
 

@@ -1,5 +1,5 @@
-// The peer behind the page: asking it for operations, the same that commands and programs use, and the pass that lets this browser do
-// so. The link that was opened holds a key; it is traded for a cookie, which no script can read, and a pass, which no other site can.
+// The page's client for the peer's HTTP API, which has the same operations as the CLI. The key in the sign-in link is
+// exchanged for two credentials: a cookie, which scripts cannot read, and a pass, which other sites cannot read.
 import { sayWrong } from './parts/notice.js'
 
 const storedPass = 'potluck.pass'
@@ -50,8 +50,8 @@ async function send(path, { headers, ...options }) {
 }
 
 /**
- * What an operation gives: a document, or a list for one that gives many. `docs/reference/http.md` says where all are described; the names
- * are paths, such as `folder/share`. Throws PeerError, whose message is a sentence for people.
+ * Runs an operation, such as `folder/share` (see docs/reference/http.md). Returns its result, or an array if it has
+ * many. Throws PeerError, whose message can be shown to the user.
  */
 export async function ask(operation, args = {}, { signal } = {}) {
   const headers = { ...json, accept: 'application/json' }
@@ -65,7 +65,7 @@ export async function load(address, { most, signal }) {
   return new Uint8Array(await response.arrayBuffer())
 }
 
-/** Like `ask`, for what takes long: calls `onProgress` on the way, and `onResult` for each result. Gives the last one. */
+/** Like `ask`, for long operations: streams to `onProgress` and `onResult`, and returns the last result. */
 export async function follow(operation, args = {}, { signal, onProgress, onResult } = {}) {
   const response = await send(`/api/v1/${operation}`, { headers: json, body: JSON.stringify(args), signal })
   let [text, last] = ['', undefined]

@@ -1,8 +1,8 @@
-// Where in the page somebody is: the address after `#`, such as `#/folders/photos/summer`. Links are plain links, so that going back,
-// bookmarks and new tabs work as everywhere.
+// Routing by URL fragment, such as `#/folders/photos/summer`. Navigation uses ordinary links, so that the Back button,
+// bookmarks and new tabs work.
 import { useEffect, useState } from 'preact/hooks'
 
-/** The names of the place that an address leads to, and what stands behind `?`. */
+/** Parses a fragment into its path segments (`names`) and its query. */
 export function placeOf(address) {
   const [path, query] = address.replace(/^#\/?/, '').split('?')
   return { names: path.split('/').filter(Boolean).map(decoded), query: new URLSearchParams(query) }
@@ -16,7 +16,7 @@ function decoded(name) {
   }
 }
 
-/** The address of a place, for `href`; more of it, such as `?file=…`, can be added. */
+/** Builds a fragment for `href` from path segments. A query such as `?file=…` can be appended. */
 export const to = (...names) => `#/${names.map(encodeURIComponent).join('/')}`
 
 /** Goes to an address that `to` made. */
@@ -29,7 +29,7 @@ export function usePlace() {
   useEffect(() => {
     const changed = () => set(placeOf(location.hash))
     addEventListener('hashchange', changed)
-    // It may have changed since it was drawn.
+    // The fragment may have changed between the render and this effect.
     changed()
     return () => removeEventListener('hashchange', changed)
   }, [])

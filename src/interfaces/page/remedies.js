@@ -1,4 +1,5 @@
-// Where in the page a problem or a finding is dealt with. The peer's sentences name commands; these are the buttons for them. Pure.
+// Maps problems and findings to buttons that open the view where the user can fix them. They complement the peer's
+// messages, which suggest CLI commands. Pure.
 import { to } from './place.js'
 
 /** @typedef {[label: string, address: string]} Way */
@@ -12,7 +13,7 @@ const keys = ['See the access keys', to('devices')]
 const toFolder = (folder) => (folder === undefined ? undefined : [`Open ${folder}`, to('folders', folder)])
 
 /**
- * The most urgent first, each once.
+ * The buttons for a status, the most urgent first and without duplicates.
  * @param {Pick<import('../../api/peer.ts').Status, 'problems' | 'findings'>} status
  * @param {Viewer} viewer
  * @returns {Way[]}
@@ -33,7 +34,7 @@ function forProblem({ kind, peerId, folder }, { self, isAdmin, nameOf }) {
   if (kind === 'kit') return ['See the recovery kits', to('home', 'kits')]
   if (kind === 'key') return keys
   if (['absent', 'membership', 'majority', 'copies', 'lost'].includes(kind)) return machines
-  // The disks and directories of another machine are in that machine's page.
+  // No button: another machine's disks and directories can be managed only in its own page.
   if (peerId !== undefined && peerId !== self && kind !== 'mass-change') return undefined
   return (
     toFolder(folder) ??

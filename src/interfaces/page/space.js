@@ -1,4 +1,4 @@
-// How much space a member has: its quota, unless its disk has less. Pure.
+// Computes a member's free space: its unused capacity, or the free space on its disk if that is less. Pure.
 
 /** @typedef {{ capacity: number, used: number | null, free?: number | null | undefined }} Space */
 

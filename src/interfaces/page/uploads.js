@@ -8,7 +8,7 @@ let queue
 const listeners = new Set()
 let isDrawn = true
 
-/** Progress comes far more often than a screen is drawn. */
+/** Notifies the views at most once per frame, because progress events are far more frequent. */
 function changed() {
   keepAwake(queue?.isOver === false)
   if (!isDrawn) return
@@ -29,13 +29,14 @@ export function useUploads() {
   return queue
 }
 
-/** `files` as `{ path, file }`; the first of the names is a folder, the others lead to a directory in it. */
+/** Uploads `files`, each `{ path, file }`, to the directory that the path segments `names` identify in `folder`. */
 export function uploadTo([folder, ...names], files) {
   if (files.length === 0) return
   if (!queue || queue.placed.length === queue.files) queue = new UploadQueue(changed)
   queue.add(
     files.map(({ path, file }) => {
-      // A phone's picker may give the same photo another name each time. The files of a directory keep their names.
+      // `anyName` skips a photo that is already there under any name, since a phone's picker may rename it each time.
+      // Files within a chosen directory have stable names.
       const isMedia = /^(image|video)\//.test(file.type) || ['image', 'video'].includes(kindOf(path))
       const anyName = isMedia && !path.includes('/')
       return { folder, path: [...names, path].join('/'), file, isMedia, anyName, offset: 0, restarts: 0 }
@@ -54,10 +55,10 @@ addEventListener('beforeunload', (event) => {
   if (queue?.isOver === false) event.preventDefault()
 })
 
-/** What was chosen with an input, folders with all that is in them. */
+/** The files chosen in a file input, including the contents of directories. */
 export const chosenFiles = (list) => [...list].map((file) => ({ path: file.webkitRelativePath || file.name, file }))
 
-/** What was dropped, folders with all that is in them. Has to be called at once: the browser forgets it afterwards. */
+/** The dropped files, with the contents of directories. Call it during the event: the browser then clears `items`. */
 export async function droppedFiles({ items }) {
   const entries = [...items].flatMap((item) => item.webkitGetAsEntry?.() ?? [])
   const files = []
@@ -69,7 +70,7 @@ export async function droppedFiles({ items }) {
       continue
     }
     const reader = one.createReader()
-    // It gives a hundred at a time, and none at the end.
+    // `readEntries` returns up to 100 entries per call, and an empty array at the end.
     for (;;) {
       const some = await new Promise((resolve, reject) => reader.readEntries(resolve, reject))
       if (some.length === 0) break

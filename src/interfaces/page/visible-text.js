@@ -1,5 +1,6 @@
-// Shows bidirectional control characters as escapes, as the command line does. A browser would obey them, and display a name that ends
-// in `.exe` as if it ended in `.jpg`. This applies to all text that the page draws; set `textContent` to show the content of a file.
+// Shows bidirectional control characters as escapes, as the command line does. A browser would obey them, and could
+// display a name that ends in `.exe` as if it ended in `.jpg`. This applies to all rendered text except the
+// `textContent` property, which file previews use to show text unchanged.
 import { options } from 'preact'
 
 const controls = /[\u202a-\u202e\u2066-\u2069]/g

@@ -1,11 +1,11 @@
-// Figures as people say them: sizes, times, counts. Pure, and the only place that does it, so that all views speak alike.
+// Formats sizes, times and counts for display. The views share these functions so that their wording matches. Pure.
 
 const units = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB']
 
-/** `1.5 GB`: decimal, as shops and file managers count. */
+/** `1.5 GB`, in decimal units, as disk vendors and file managers use. */
 export function sizeText(bytes) {
   let [value, unit] = [Math.max(0, bytes), 0]
-  // Not 1000 MB for what is nearly a gigabyte.
+  // From 999.5, rounding would give `1000 MB` instead of `1 GB`.
   while (value >= 999.5 && unit < units.length - 1) {
     value /= 1000
     unit++
@@ -44,7 +44,7 @@ export function spanText(ms) {
   return counted(Math.max(1, Math.round(seconds / each)), word)
 }
 
-/** `just now`, `3 minutes ago`, or a date. What lies ahead was written by a clock that is wrong: its date says so. */
+/** `just now`, `3 minutes ago`, or a date. A future time comes from a wrong clock, and its date makes that visible. */
 export function agoText(at, nowMs) {
   const pastMs = nowMs - new Date(at).getTime()
   if (pastMs > -60_000 && pastMs < 60_000) return 'just now'
@@ -73,10 +73,10 @@ export function dayText(at, nowMs) {
   return day.getFullYear() === today.getFullYear() ? days.format(day) : dateText(at)
 }
 
-/** Names in the order in which people look for them: `Machine 2` before `machine 10`. */
+/** Natural, case-insensitive order: `Machine 2` before `machine 10`. */
 export const compareNames = new Intl.Collator(undefined, { numeric: true, sensitivity: 'base' }).compare
 
-/** A sentence begins with a capital letter and ends with a full stop. */
+/** Capitalizes the text, and adds a full stop unless it ends with `.`, `!` or `?`. */
 export function sentence(text) {
   const first = capital(text)
   return /[.!?]$/.test(first) ? first : `${first}.`

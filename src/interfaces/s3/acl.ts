@@ -1,6 +1,6 @@
 // Access is decided by access keys, so every bucket and object has the one ACL that S3 calls private.
 import { element } from '../http/xml.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { fields, owner, readDocument, resultDocument } from './documents.ts'
 import { notImplemented } from './errors.ts'
 
@@ -14,8 +14,8 @@ export const privateAcl: Reply = {
   xml: resultDocument('AccessControlPolicy', fields({ Owner: owner, AccessControlList: grant })),
 }
 
-/** The router has refused every other value of the header. */
-export async function acceptPrivateAcl(call: Call): Promise<Reply> {
+/** Accepts a request to set the private ACL. The router has already refused other values of `x-amz-acl`. */
+export async function acceptPrivateAcl(call: S3Call): Promise<Reply> {
   if ((await readDocument(call.body(), 'AccessControlPolicy')) || !call.request.headers.has('x-amz-acl'))
     throw notImplemented('an ACL other than the canned one called private')
   return {}

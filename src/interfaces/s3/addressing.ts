@@ -25,7 +25,7 @@ export class Addressing {
     const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
     const base = domains.find((one) => host === one || host.endsWith(`.${one}`))
     if (base === undefined || base === host) return undefined
-    // The name of an existing folder may have capitals.
+    // Slice the original header to preserve case, since a folder's name may have capitals.
     return header.slice(0, host.length - base.length - 1)
   }
 

@@ -1,5 +1,5 @@
-// What S3 knows about an object beyond its bytes, stored as the extension of its entry in the folder. Any member can write an
-// extension, so one that is invalid is treated like none: as a file that came from a disk.
+// The S3 metadata of an object, stored in the opaque `extension` field of its folder entry. Any member can write that
+// field, so an invalid value is ignored, and the object gets the defaults of a file that was not written through S3.
 import { hash } from 'node:crypto'
 import {
   bytes,
@@ -40,7 +40,7 @@ const attributesShape = row('attributes', {
       count: count('number of parts', partsMax),
       /** The checksum is that of the parts' checksums. */
       isComposite: flag,
-      /** Runs of parts of equal size. This and the next are left out if they do not fit. */
+      /** The part sizes, run-length encoded. If the attributes are too large, `digests` is dropped, and then this. */
       runs: maybe(flat('part sizes', { sizeBytes: count('size'), count: count('run', partsMax) }, partsMax)),
       digests: maybe(bytes('part checksums', bytesMax)),
     }),
@@ -71,7 +71,7 @@ export function attributesOf({
   } catch {
     // Treated like no extension.
   }
-  // Clients do not compare an ETag of the multipart form with an MD5.
+  // The MD5 is unknown, so derive a multipart-style ETag from the CID. Clients do not check those against an MD5.
   return {
     md5: hash('sha256', cid.bytes, 'buffer').subarray(0, 16),
     headers: [{ name: mtimeHeader, value: (mtimeMs / 1000).toFixed(3) }],
@@ -80,7 +80,10 @@ export function attributesOf({
   }
 }
 
-/** The file's time may have been changed since the upload. Release 0.2.0 did not apply times of other forms, so those stay. */
+/**
+ * Updates the stored mtime header if the file's time has changed since the upload. Values in other formats stay
+ * unchanged, because potluck 0.2.0 did not apply them to the file.
+ */
 function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
   const isOutdated = ({ name, value }: StoredHeaders[number]): boolean =>
     name === mtimeHeader && /^\d{1,11}(\.\d+)?$/.test(value) && mtimeOf(headers) !== mtimeMs

@@ -1,9 +1,9 @@
 // Finds the access key of a request and checks its signature. Anonymous requests are always refused.
 import type { IncomingMessage } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
-import type { FailedLogins } from '../http/exposed.ts'
 import type { AccessKeys } from '../../peer/access-keys/access-keys.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
+import type { FailedLogins } from '../http/exposed.ts'
 import { S3Error } from './errors.ts'
 import type { S3Request } from './request.ts'
 import { headerClaimV2, queryClaimV2 } from './signature-v2.ts'
@@ -40,7 +40,7 @@ export async function authenticate(
   }
   requireAdmitted()
   const grant = await keys.byId(claim.keyId)
-  // Concurrent requests may have failed during the lookup.
+  // Check the limit again: other logins may have failed during the lookup.
   requireAdmitted()
   let isAccepted = false
   try {

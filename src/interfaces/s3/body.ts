@@ -48,9 +48,9 @@ export class DigestedContent implements AsyncIterable<Uint8Array> {
 }
 
 export interface BodyOptions {
-  /** Computed even if the client sends none. The client may not send another. */
+  /** The checksum to compute, even if the client sends none. A request with a different algorithm is refused. */
   algorithm?: Algorithm | undefined
-  /** The checksum headers describe something else, as they do when an upload is completed. */
+  /** The checksum headers do not describe the body. In CompleteMultipartUpload they describe the whole object. */
   ignoresChecksum?: boolean
 }
 
@@ -61,7 +61,7 @@ export function declaredLength({ headers }: S3Request): number | undefined {
   return wholeNumber(headers.get(name), name)
 }
 
-/** Throws at once if the headers are invalid. `wire` is not read until the result is. */
+/** Returns the decoded, verified body, which reads `wire` only when iterated. Throws at once for invalid headers. */
 export function openBody(
   request: S3Request,
   signatures: ChunkSignatures | undefined,

@@ -1,17 +1,17 @@
 // Operations on buckets. A bucket is a folder of the cluster, so deleting one only moves that folder to the trash.
 
 import { codeOf } from '../../base/errors.ts'
-import { childrenOf, element } from '../http/xml.ts'
 import type { DocumentName } from '../../peer/buckets/objects.ts'
+import { childrenOf, element } from '../http/xml.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { dateOf, fields, owner, readDocument, resultDocument } from './documents.ts'
 import { notImplemented, S3Error } from './errors.ts'
 import { isSet, wholeNumber } from './request.ts'
 
 const defaultRegion = 'us-east-1'
 
-export async function listBuckets({ served, grant, signal, request: { query } }: Call): Promise<Reply> {
+export async function listBuckets({ served, grant, signal, request: { query } }: S3Call): Promise<Reply> {
   const [prefix, after = ''] = [query.get('prefix'), query.get('continuation-token')]
   const all = (await served.names(grant, { signal })).filter((name) => name.startsWith(prefix ?? '') && name > after)
   const names = all.slice(0, wholeNumber(query.get('max-buckets'), 'max-buckets'))
@@ -23,7 +23,7 @@ export async function listBuckets({ served, grant, signal, request: { query } }:
   return { xml: resultDocument('ListAllMyBucketsResult', result) }
 }
 
-export async function createBucket(call: Call): Promise<Reply> {
+export async function createBucket(call: S3Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const configuration = await readDocument(call.body(), 'CreateBucketConfiguration')
   for (const { name } of childrenOf(configuration))
@@ -46,16 +46,16 @@ export async function createBucket(call: Call): Promise<Reply> {
       'BucketAlreadyOwnedByYou',
       'the bucket exists without Object Lock; PutObjectLockConfiguration enables it',
     )
-  // Amazon's oldest region answers like this, and the others with the error.
+  // For an existing bucket, Amazon returns success in us-east-1 and an error in all other regions.
   if ((call.region ?? defaultRegion) === defaultRegion) return created
   throw new S3Error('BucketAlreadyOwnedByYou', 'the bucket exists already')
 }
 
-async function lockNewBucket(call: Call): Promise<void> {
+async function lockNewBucket(call: S3Call): Promise<void> {
   try {
     await (await call.bucket('write')).configure({ versioning: 'Enabled', hasLock: true })
   } catch (error) {
-    // If it cannot be removed either, a repeated request learns that it has no lock.
+    // Undo the creation. If that fails too, a retry gets the error that the bucket exists without Object Lock.
     await deleteBucket(call).catch(() => {})
     throw error
   }
@@ -67,7 +67,7 @@ function requireBucketName(name: string): void {
     throw new S3Error('InvalidBucketName', 'the name of a new bucket is a DNS name of 3 to 63 lowercase characters')
 }
 
-export async function deleteBucket(call: Call): Promise<Reply> {
+export async function deleteBucket(call: S3Call): Promise<Reply> {
   const { served, grant, signal, request } = call
   const bucket = await call.bucket('write')
   const first = { prefix: '', delimiter: '', after: '', limit: 1 }
@@ -75,35 +75,35 @@ export async function deleteBucket(call: Call): Promise<Reply> {
   if ((await bucket.settings()).versioning && (await bucket.versions(first)).items.length > 0)
     throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
   await served.remove(grant, request.bucket, { signal })
-  // One that fails here has just ended, or expires later.
+  // Failures are ignored: such an upload has just ended, or will expire later.
   await Promise.allSettled(call.uploads.list(bucket.folder).map((upload) => call.uploads.abort(upload)))
   return { status: 204 }
 }
 
-export async function headBucket(call: Call): Promise<Reply> {
+export async function headBucket(call: S3Call): Promise<Reply> {
   await call.bucket('read')
   return { headers: { 'x-amz-bucket-region': call.region ?? defaultRegion } }
 }
 
 /** A bucket is in whichever region the client signs for. */
-export async function getLocation(call: Call): Promise<Reply> {
+export async function getLocation(call: S3Call): Promise<Reply> {
   await call.bucket('read')
   return { xml: resultDocument('LocationConstraint', call.region !== defaultRegion && call.region) }
 }
 
-export function deleteDocument(name: DocumentName): (call: Call) => Promise<Reply> {
+export function deleteDocument(name: DocumentName): (call: S3Call) => Promise<Reply> {
   return async (call) => {
     await (await call.bucket('write')).setDocument(name, undefined)
     return { status: 204 }
   }
 }
 
-export async function getBucketAcl(call: Call): Promise<Reply> {
+export async function getBucketAcl(call: S3Call): Promise<Reply> {
   await call.bucket('read')
   return privateAcl
 }
 
-export async function putBucketAcl(call: Call): Promise<Reply> {
+export async function putBucketAcl(call: S3Call): Promise<Reply> {
   await call.bucket('write')
   return await acceptPrivateAcl(call)
 }

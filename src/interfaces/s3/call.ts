@@ -2,12 +2,12 @@
 // only when the operation begins to read the body.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
-import { taken } from '../http/replies.ts'
-import { element, type Markup, xmlDeclaration } from '../http/xml.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
 import type { ServedFolders, Use } from '../../peer/buckets/folders.ts'
 import type { Bucket } from '../../peer/buckets/objects.ts'
 import type { Uploads } from '../../peer/buckets/uploads.ts'
+import { writeAndFlush } from '../http/replies.ts'
+import { element, type Markup, xmlDeclaration } from '../http/xml.ts'
 import type { Caller } from './authenticate.ts'
 import { type BodyOptions, type DigestedContent, openBody } from './body.ts'
 import { fields } from './documents.ts'
@@ -35,7 +35,7 @@ export interface CallParts {
   signal: AbortSignal
 }
 
-export class Call {
+export class S3Call {
   readonly served: ServedFolders
   readonly uploads: Uploads
   readonly clock: Clock
@@ -57,7 +57,7 @@ export class Call {
   }
 
   bucket(use: Use, name = this.request.bucket): Promise<Bucket> {
-    // The source of a copy is read for a write.
+    // Reading the source of a copy is part of a write, so it does not count as a read here.
     const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
     const mark = (consistency: string): void =>
       void this.#parts.response.setHeader('x-potluck-consistency', consistency)
@@ -72,8 +72,8 @@ export class Call {
   }
 
   /**
-   * For work whose time grows with the size of an object. If it takes long, status 200 is sent early and followed by spaces, and a
-   * failure is then reported in the body. S3 clients expect that of copies and of completed uploads.
+   * Keeps the connection alive until disposed of. After `keepAliveMs` it sends status 200 and then periodic spaces, so
+   * a later failure is reported in the body. S3 clients expect this when copying or completing a multipart upload.
    */
   keepAlive(): Disposable {
     const { response } = this.#parts
@@ -104,7 +104,7 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
   // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
   for await (const piece of reply.content) {
     if (!response.headersSent) writeHead(response, reply)
-    await taken(response, piece, signal)
+    await writeAndFlush(response, piece, signal)
     signal.throwIfAborted()
   }
   if (!response.headersSent) writeHead(response, reply)

@@ -52,14 +52,16 @@ export async function hasherOf(algorithm: Algorithm): Promise<Hasher> {
   let value = 0
   return {
     update(bytes) {
-      // zlib restarts when it is given an empty buffer without memory.
+      // Skip empty input: zlib resets the CRC when a buffer's data pointer is null.
       if (bytes.byteLength > 0) value = crc32(bytes, value)
     },
     digest: () => bytesOf(BigInt(value), 4),
   }
 }
 
-/** A WebAssembly instance is expensive and its state is a few bytes, so all requests share one. */
+/**
+ * A hasher that swaps its few bytes of state in and out of a shared WebAssembly instance, which is costly to create.
+ */
 function sharedHasher(instance: IHasher): Hasher {
   let state = instance.init().save()
   return {

@@ -2,8 +2,8 @@
 
 import { hash } from 'node:crypto'
 import { count, exactBytes, flag, maybe, message, row, type TypeOf, text, word } from '../../core/shapes.ts'
-import { childrenOf, type XmlElement } from '../http/xml.ts'
 import type { Upload, UploadPart } from '../../peer/buckets/uploads.ts'
+import { childrenOf, type XmlElement } from '../http/xml.ts'
 import { type Attributes, checksumShape, checksumText, etagOf, headersShape, headersToStore } from './attributes.ts'
 import {
   algorithmNamed,

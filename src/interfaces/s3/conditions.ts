@@ -1,6 +1,7 @@
 // Conditional requests and byte ranges. The conditions of a write become a check that the bucket runs at the moment of the commit.
-import { type Bytes, rangeOf } from '../http/ranges.ts'
+
 import type { ObjectInfo } from '../../peer/buckets/objects.ts'
+import { type Bytes, rangeOf } from '../http/ranges.ts'
 import { attributesOf, etagOf } from './attributes.ts'
 import { noSuchKey, S3Error } from './errors.ts'
 
@@ -8,7 +9,7 @@ type Headers = ReadonlyMap<string, string>
 
 export const preconditionFailed = (): S3Error => new S3Error('PreconditionFailed', 'a precondition does not hold')
 
-/** S3 also accepts tags without quotes. */
+/** Whether a comma-separated list has this ETag or `*`. As in S3, the quotes may be omitted. */
 export function matchesEtag(list: string, etag: string): boolean {
   return list.split(',').some((one) => ['*', etag, etag.slice(1, -1)].includes(one.trim()))
 }

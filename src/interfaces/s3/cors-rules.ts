@@ -76,7 +76,7 @@ export function corsHeaders(
     'access-control-allow-credentials': isPublic ? '' : 'true',
     'access-control-allow-methods': rule.methods.join(', '),
     'access-control-allow-headers': headers.join(', '),
-    // Any writer of the folder may have stored the rule.
+    // Validate the names again, because any writer of the folder can store a rule without the checks above.
     'access-control-expose-headers': rule.exposed.filter(isName).join(', '),
     'access-control-max-age': String(rule.maxAgeSeconds ?? ''),
   }

@@ -5,23 +5,23 @@ import type { Clock } from '../../base/clock.ts'
 import { decoded } from '../../folders/bucket/formats.ts'
 import { documentOf } from '../../folders/bucket/tree.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
-import { FailedLogins } from '../http/exposed.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
-import type { Call, Reply } from './call.ts'
+import { FailedLogins } from '../http/exposed.ts'
+import type { Reply, S3Call } from './call.ts'
 import { type CorsRule, corsDocument, corsHeaders, corsRules, corsRulesIn } from './cors-rules.ts'
 import { readSettings } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 import type { S3Request } from './request.ts'
 
-export async function getCors(call: Call): Promise<Reply> {
+export async function getCors(call: S3Call): Promise<Reply> {
   const rules = decoded(corsRules, await (await call.bucket('read')).document('cors'))
   if (!rules) throw new S3Error('NoSuchCORSConfiguration', 'the bucket has no CORS rules')
   return { xml: corsDocument(rules) }
 }
 
-export async function putCors(call: Call): Promise<Reply> {
+export async function putCors(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const rules = corsRulesIn(await readSettings(call.body(), 'CORSConfiguration'))
   await bucket.setDocument('cors', corsRules.encode(rules))
@@ -30,7 +30,7 @@ export async function putCors(call: Call): Promise<Reply> {
 
 export class Cors {
   readonly #peer: Pick<LocalPeer, 'keys' | 'served'>
-  /** Apart from the logins, which preflights must not lock out. */
+  /** Limits failed key lookups. Separate from the login limiter, so that preflights cannot lock out logins. */
   readonly #lookups: FailedLogins
 
   constructor(peer: Pick<LocalPeer, 'keys' | 'served'>, clock: Clock) {
@@ -70,7 +70,10 @@ export class Cors {
     response.setHeaders(new Map(Object.entries(corsHeaders(rules, { origin, method, headers: [] }) ?? {})))
   }
 
-  /** Only the key ID in a presigned URL reaches a private folder, or opens a folder here. IDs cannot be guessed. */
+  /**
+   * Finds the folder whose rules apply. A private folder, or one that is not open here, is found only with the access
+   * key ID of a presigned URL, which cannot be guessed.
+   */
   async #folderOfPreflight(
     incoming: IncomingMessage,
     { bucket, query }: S3Request,
@@ -93,7 +96,7 @@ async function rulesOf(find: () => Promise<OpenFolder | undefined>): Promise<rea
     const folder = await find()
     return decoded(corsRules, folder && (await documentOf(folder.state.nodes, folder.state.state, 'cors'))) ?? []
   } catch {
-    // The reason would tell a stranger about the folder.
+    // Hide the error, which would reveal information about the folder to an unauthenticated client.
     return []
   }
 }

@@ -1,9 +1,9 @@
 // DeleteObject and DeleteObjects. What they delete stays in the folder's history.
 
 import { codeOf } from '../../base/errors.ts'
-import { childrenOf, element, type Markup, textOf, type XmlElement } from '../http/xml.ts'
 import type { Bucket, DeleteMarker, ObjectInfo } from '../../peer/buckets/objects.ts'
-import type { Call, Reply } from './call.ts'
+import { childrenOf, element, type Markup, textOf, type XmlElement } from '../http/xml.ts'
+import type { Reply, S3Call } from './call.ts'
 import { preconditionFailed, type WriteCheck, wholeSeconds, writeCheck } from './conditions.ts'
 import { exactText, fields, malformedXml, readDocument, resultDocument, textsOf } from './documents.ts'
 import { notImplemented, s3ErrorOf } from './errors.ts'
@@ -19,7 +19,7 @@ interface Deletion {
   modified: string | undefined
 }
 
-export async function deleteObject(call: Call): Promise<Reply> {
+export async function deleteObject(call: S3Call): Promise<Reply> {
   const { key, query, headers } = call.request
   const version = await remove(await call.bucket('write'), asksToBypass(call), {
     key,
@@ -31,7 +31,7 @@ export async function deleteObject(call: Call): Promise<Reply> {
   return { status: 204, ...(version && { headers: versionHeaders(version) }) }
 }
 
-export async function deleteObjects(call: Call): Promise<Reply> {
+export async function deleteObjects(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const document = await readDocument(call.body(), 'Delete')
   const deletions = childrenOf(document, 'Object').map(deletionOf)
@@ -50,7 +50,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
       return isQuiet ? undefined : element('Deleted', [named, marker])
     } catch (error) {
       const { code, message, status } = s3ErrorOf(error)
-      // Clients retry a failed request, but not a failed key. Deleting again is harmless.
+      // Fail the whole request on a server error: clients retry requests, but not single keys. A retry is harmless.
       if (status === 500 || status === 503) throw error
       return element('Error', [named, fields({ Code: code, Message: message })])
     }
@@ -94,7 +94,7 @@ async function remove(
   const write = { key: checkedKey(key), check }
   if (versionId === undefined) return await bucket.write({ ...write, object: undefined })
   return await bucket.deleteVersion({ ...write, versionId, bypasses }).catch(async (error: unknown) => {
-    // An ID is never used again, so a conditional deletion of a version can be repeated.
+    // A conditional deletion of a version that is already gone succeeds. That is safe, since IDs are never reused.
     if (codeOf(error) === 'NoSuchKey' && versionId !== 'null' && !(await bucket.head(key, versionId))) return undefined
     if (codeOf(error) !== 'BUCKET_STATE') throw error
     throw notImplemented('deleting an earlier version in a bucket without versioning')

@@ -30,7 +30,7 @@ export async function readDocument(body: AsyncIterable<Uint8Array>, root: string
   return parsed
 }
 
-/** The same for a request that must have a body. */
+/** Like `readDocument`, but throws for an empty body. */
 export async function readSettings(body: AsyncIterable<Uint8Array>, root: string): Promise<XmlElement> {
   const document = await readDocument(body, root)
   if (!document) throw malformedXml(`the body must be a ${root} document`)
@@ -81,7 +81,7 @@ export class Children {
     return text === undefined ? undefined : Number(text)
   }
 
-  /** Throws if it is absent. */
+  /** The text of the child `name`. Throws unless the child exists and its text is one of `words`. */
   word<const T extends string>(name: string, words: readonly T[]): T {
     const word = words.find((one) => one === this.text(name)?.trim())
     if (!word) throw malformedXml(`${name} must be ${words.join(' or ')}`)
@@ -127,8 +127,8 @@ export function fields(values: Record<string, Content | true>): Markup[] {
 }
 
 /**
- * A key must not turn into another key, so characters that XML 1.0 lacks become references, as Amazon's server writes them. Strict
- * parsers refuse those, and their clients ask for `encoding-type=url`.
+ * Preserves an object key exactly, by writing characters that XML 1.0 forbids as character references, as Amazon does.
+ * Clients whose parsers reject those ask for `encoding-type=url`.
  */
 export function exactText(text: string): Content {
   return text
@@ -137,7 +137,7 @@ export function exactText(text: string): Content {
 }
 
 const lastDateMs = Date.UTC(9999, 11, 31)
-/** Times come from other members, and clients cannot parse years after 9999. */
+/** Clamps a time to the years 1970 to 9999, which clients can parse. Other members may have stored any value. */
 export const dateOf = (atMs: number): Date => new Date(Math.max(0, Math.min(atMs, lastDateMs)))
 
 /** Objects belong to the cluster, whichever key wrote them. */

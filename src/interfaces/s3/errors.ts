@@ -82,7 +82,7 @@ const translations: Record<string, S3ErrorCode> = {
   REQUEST_INVALID: 'InvalidRequest',
 }
 
-/** A missing block or a full disk must not look like a missing key or a fault of the client, so the default is 503. */
+/** Converts any error. The default is 503, so that a missing block or a full disk does not look like a client error. */
 export function s3ErrorOf(error: unknown): S3Error {
   if (error instanceof S3Error) return error
   const { code, message, http } = describeError(error)

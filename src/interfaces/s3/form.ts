@@ -1,9 +1,10 @@
-// Uploads by POST form. The fields are read within a limit before the sender is known; the file then streams as the body of a PUT.
+// Uploads by POST form. The fields are read before authentication, up to a size limit. The file then streams as the
+// body of a PUT.
 import { buffer } from 'node:stream/consumers'
 import { type Part, partsOf } from '../http/kubo/multipart.ts'
 import { element } from '../http/xml.ts'
 import { standardHeaders } from './attributes.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { fields as elements, exactText, readSettings } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { type FormFields, formClaim, type Policy, policyOf, requireAllowed, requiredField } from './form-policy.ts'
@@ -22,7 +23,7 @@ export class Form {
   readonly #request: S3Request
   readonly #parts: AsyncGenerator<Part>
   readonly #fields = new Map<string, string>()
-  /** What may still arrive outside the file. */
+  /** The remaining byte allowance for the parts of the form other than the file. */
   #leftBytes: number = s3Limits.formBytesMax
 
   constructor(request: S3Request, wire: AsyncIterable<Buffer>) {
@@ -30,7 +31,7 @@ export class Form {
     this.#parts = partsOf(request.headers.get('content-type'), this.#bounded(wire))
   }
 
-  /** Reads up to the file, and returns the equivalent PUT. The caller must verify the claim. */
+  /** Reads the fields before the file, and returns the equivalent PUT. The caller must verify the signature `claim`. */
   async read(): Promise<{ claim: Claim; request: S3Request; content: AsyncIterable<Buffer> }> {
     const [file, fields, { bucket }] = [await this.#readFields(), this.#fields, this.#request]
     if (!fields.has('policy')) throw new S3Error('AccessDenied', 'a form must have a signed policy')
@@ -58,7 +59,7 @@ export class Form {
   }
 
   /** `call` has the request and content that `read` gave. `origin` is the scheme and host of this server. */
-  async store(call: Call, origin: string): Promise<Reply> {
+  async store(call: S3Call, origin: string): Promise<Reply> {
     const { headers = {} } = await operationOf(call.request)(call)
     const [{ bucket, key, rawPath }, { etag = '' }] = [call.request, headers]
     const redirect = URL.parse(this.#fields.get('success_action_redirect') ?? this.#fields.get('redirect') ?? '')

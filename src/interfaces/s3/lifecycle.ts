@@ -2,9 +2,9 @@
 import { hash } from 'node:crypto'
 import { decoded, lifecycleRules } from '../../folders/bucket/formats.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
-import { element, type Markup, type XmlElement } from '../http/xml.ts'
 import type { Bucket, LifecycleRule, ObjectInfo } from '../../peer/buckets/objects.ts'
-import type { Call, Reply } from './call.ts'
+import { element, type Markup, type XmlElement } from '../http/xml.ts'
+import type { Reply, S3Call } from './call.ts'
 import { Children, dateOf, fields, malformedXml, readSettings, resultDocument, timeOf } from './documents.ts'
 import { notImplemented, S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
@@ -18,13 +18,13 @@ const transitionNames = ['Transition', 'NoncurrentVersionTransition']
 const ruleNames = ['ID Status Prefix Filter', ...actionNames, ...transitionNames].join(' ')
 const invalid = (why: string): S3Error => new S3Error('InvalidArgument', why)
 
-export async function getLifecycle(call: Call): Promise<Reply> {
+export async function getLifecycle(call: S3Call): Promise<Reply> {
   const rules = decoded(lifecycleRules, await (await call.bucket('read')).document('lifecycle'))
   if (!rules) throw new S3Error('NoSuchLifecycleConfiguration', 'the bucket has no lifecycle rules')
   return { xml: lifecycleDocument(rules) }
 }
 
-export async function putLifecycle(call: Call): Promise<Reply> {
+export async function putLifecycle(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const rules = lifecycleRulesIn(await readSettings(call.body(), 'LifecycleConfiguration'))
   await bucket.setDocument('lifecycle', lifecycleRules.encode(rules))

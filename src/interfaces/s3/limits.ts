@@ -14,9 +14,9 @@ export const s3Limits = {
   corsBytesMax: 64 * 1024,
   clockSkewMs: 15 * 60_000,
   presignedMsMax: 7 * 24 * 3_600_000,
-  /** What a folder stores beside a file. */
+  /** The metadata that a folder can store with a file's entry. */
   extensionBytesMax: 4_096,
-  /** All stored headers of an object, encoded. The rest of the extension is for its digests and parts. */
+  /** The encoded size of an object's stored headers. The rest of `extensionBytesMax` is for digests and part sizes. */
   headerBytesMax: 3_584,
   /** 10,000 parts with SHA-256 checksums take 2 MB, and so do 1,000 keys of the greatest length with some escapes. */
   xmlBytesMax: 4 * 1024 * 1024,
@@ -31,7 +31,7 @@ export const s3Limits = {
   formBytesMax: 32 * 1024,
   /** Many clients read the reply only after sending their whole body, so this much of a refused one is discarded before hanging up. */
   discardedBytesMax: 64 * 1024 * 1024,
-  /** Clients give up on a silent connection after 30 to 60 s. */
+  /** The interval of keep-alive bytes during a slow operation. Clients give up after 30 to 60 s of silence. */
   keepAliveMs: 10_000,
   /** Host names of this server that are remembered to recognize `BUCKET.HOST`. */
   endpointsKept: 64,

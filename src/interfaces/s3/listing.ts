@@ -1,8 +1,9 @@
 // ListObjects in both versions, and ListObjectVersions. The bucket selects and orders the keys; this parses the query and writes the XML.
-import { type Content, element, type Markup } from '../http/xml.ts'
+
 import type { ObjectInfo, ObjectVersion, Page } from '../../peer/buckets/objects.ts'
+import { type Content, element, type Markup } from '../http/xml.ts'
 import { attributesOf, etagOf } from './attributes.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { dateOf, exactText, fields, owner, resultDocument } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { encodePath, pageSize, type S3Request } from './request.ts'
@@ -42,7 +43,7 @@ export class Listing {
 
 export const emptyPage: Page<never> = { items: [], prefixes: [], next: undefined }
 
-export async function listObjects(call: Call): Promise<Reply> {
+export async function listObjects(call: S3Call): Promise<Reply> {
   const { query, bucket: name } = call.request
   const isV2 = query.has('list-type')
   if (isV2 && query.get('list-type') !== '2') throw new S3Error('InvalidArgument', 'list-type must be 2')
@@ -67,7 +68,7 @@ export async function listObjects(call: Call): Promise<Reply> {
   return { xml: resultDocument('ListBucketResult', head, listing.describe(page), contents) }
 }
 
-export async function listVersions(call: Call): Promise<Reply> {
+export async function listVersions(call: S3Call): Promise<Reply> {
   const { query, bucket: name } = call.request
   const listing = new Listing(call.request, 'max-keys')
   const [after, afterVersion] = [query.get('key-marker') ?? '', query.get('version-id-marker') || undefined]
@@ -103,7 +104,7 @@ function describeContent(item: ObjectInfo): Markup[] {
   return fields({ ETag: etagOf(attributesOf(item)), Size: item.sizeBytes, StorageClass: 'STANDARD' })
 }
 
-/** A token is only a key, so every member accepts it. */
+/** A continuation token encodes only the last object key, so a listing can continue on any member. */
 const tokenOf = (key: string): string => Buffer.from(key).toString('base64url')
 
 function keyOfToken(token: string): string {

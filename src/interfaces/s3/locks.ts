@@ -1,7 +1,8 @@
 // Object Lock in XML and headers. The bucket decides what a lock allows.
-import type { XmlElement } from '../http/xml.ts'
+
 import type { Annotations, BucketSettings, ObjectInfo } from '../../peer/buckets/objects.ts'
-import type { Call, Reply } from './call.ts'
+import type { XmlElement } from '../http/xml.ts'
+import type { Reply, S3Call } from './call.ts'
 import { Children, dateOf, fields, malformedXml, readSettings, resultDocument, timeOf } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
@@ -13,14 +14,14 @@ const modeHeader = 'x-amz-object-lock-mode'
 const untilHeader = 'x-amz-object-lock-retain-until-date'
 const holdHeader = 'x-amz-object-lock-legal-hold'
 
-export async function getLockConfiguration(call: Call): Promise<Reply> {
+export async function getLockConfiguration(call: S3Call): Promise<Reply> {
   const { hasLock, defaultRetention: period } = await (await call.bucket('read')).settings()
   if (!hasLock) throw new S3Error('ObjectLockConfigurationNotFoundError', 'the bucket does not have Object Lock')
   const rule = period && fields({ DefaultRetention: fields({ Mode: period.mode, [period.unit]: period.count }) })
   return { xml: resultDocument('ObjectLockConfiguration', fields({ ObjectLockEnabled: 'Enabled', Rule: rule })) }
 }
 
-export async function putLockConfiguration(call: Call): Promise<Reply> {
+export async function putLockConfiguration(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const defaultRetention = defaultRetentionIn(await readSettings(call.body(), 'ObjectLockConfiguration'))
   await bucket.configure({ hasLock: true, defaultRetention })
@@ -42,14 +43,14 @@ export function defaultRetentionIn(document: XmlElement): BucketSettings['defaul
   return { mode, unit, count }
 }
 
-export async function getRetention(call: Call): Promise<Reply> {
+export async function getRetention(call: S3Call): Promise<Reply> {
   const { retention } = await lockableObject(call)
   if (!retention) throw new S3Error('NoSuchObjectLockConfiguration', 'the version has no retention period')
   const until = dateOf(retention.untilMs).toISOString()
   return { xml: resultDocument('Retention', fields({ Mode: retention.mode, RetainUntilDate: until })) }
 }
 
-export async function putRetention(call: Call): Promise<Reply> {
+export async function putRetention(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   return await annotate(call, bucket, { retention: retentionIn(await readSettings(call.body(), 'Retention')) })
 }
@@ -63,19 +64,19 @@ export function retentionIn(document: XmlElement): Annotations['retention'] {
   return { mode: given.word('Mode', lockModes), untilMs }
 }
 
-export async function getLegalHold(call: Call): Promise<Reply> {
+export async function getLegalHold(call: S3Call): Promise<Reply> {
   const { hold } = await lockableObject(call)
   if (!hold) throw new S3Error('NoSuchObjectLockConfiguration', 'the version has never had a legal hold')
   return { xml: resultDocument('LegalHold', fields({ Status: hold })) }
 }
 
-export async function putLegalHold(call: Call): Promise<Reply> {
+export async function putLegalHold(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const given = new Children(await readSettings(call.body(), 'LegalHold'), 'Status')
   return await annotate(call, bucket, { hold: given.word('Status', holdStates) })
 }
 
-async function lockableObject(call: Call): Promise<ObjectInfo> {
+async function lockableObject(call: S3Call): Promise<ObjectInfo> {
   const [object, bucket] = await requestedObject(call)
   if (!(await bucket.settings()).hasLock) throw new S3Error('InvalidRequest', 'the bucket does not have Object Lock')
   return object

@@ -1,9 +1,10 @@
 // ListMultipartUploads and ListParts. Uploads are not replicated, so these show only those that were created on this member.
-import { element } from '../http/xml.ts'
+
 import type { Page } from '../../peer/buckets/objects.ts'
 import type { Upload } from '../../peer/buckets/uploads.ts'
+import { element } from '../http/xml.ts'
 import { etagOf } from './attributes.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { checksumFieldOf } from './checksums.ts'
 import { partNotes, uploadNotes } from './completion.ts'
 import { dateOf, fields, owner, resultDocument } from './documents.ts'
@@ -13,7 +14,7 @@ import { wholeNumber } from './request.ts'
 
 const constant = fields({ Initiator: owner, Owner: owner, StorageClass: 'STANDARD' })
 
-export async function listUploads(call: Call): Promise<Reply> {
+export async function listUploads(call: S3Call): Promise<Reply> {
   const { query, bucket } = call.request
   const listing = new Listing(call.request, 'max-uploads')
   const [after, afterId] = [query.get('key-marker') ?? '', query.get('upload-id-marker') ?? '']
@@ -53,7 +54,7 @@ function pageOf(all: Upload[], { prefix, delimiter, limit }: Listing, after: str
   return page
 }
 
-export async function listParts(call: Call): Promise<Reply> {
+export async function listParts(call: S3Call): Promise<Reply> {
   const { query, bucket, key } = call.request
   const listing = new Listing(call.request, 'max-parts')
   const after = wholeNumber(query.get('part-number-marker'), 'part-number-marker') ?? 0

@@ -5,7 +5,7 @@ import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/
 import { joinParts } from '../../peer/buckets/uploads-join.ts'
 import { attributesOf, checksumFields, etagOf } from './attributes.ts'
 import { DigestedContent, declaredLength } from './body.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { base64, checksumFieldOf, checksumHeader } from './checksums.ts'
 import {
   chooseParts,
@@ -23,7 +23,7 @@ import { notImplemented, S3Error } from './errors.ts'
 import { partNumberOf } from './request.ts'
 import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
 
-export async function createUpload(call: Call): Promise<Reply> {
+export async function createUpload(call: S3Call): Promise<Reply> {
   const { request, uploads } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
     throw notImplemented('a condition on the creation of an upload, and not on its completion,')
@@ -39,7 +39,7 @@ export async function createUpload(call: Call): Promise<Reply> {
   }
 }
 
-export function requestedUpload({ uploads, request, grant }: Call, { folder }: Bucket): Upload {
+export function requestedUpload({ uploads, request, grant }: S3Call, { folder }: Bucket): Upload {
   const upload = uploads.find(folder, request.key, request.query.get('uploadId') ?? '')
   if (!upload) throw unknownUpload()
   if (grant.isAppendOnly && request.method !== 'GET' && uploadNotes.decode(upload.note).creator !== grant.id)
@@ -47,7 +47,7 @@ export function requestedUpload({ uploads, request, grant }: Call, { folder }: B
   return upload
 }
 
-export async function uploadPart(call: Call): Promise<Reply> {
+export async function uploadPart(call: S3Call): Promise<Reply> {
   const { request, served, uploads, signal } = call
   const number = partNumberOf(request.query.get('partNumber'))
   const bucket = await call.bucket('write')
@@ -56,7 +56,7 @@ export async function uploadPart(call: Call): Promise<Reply> {
   const store = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
     await uploads.requireRoom(expectedBytes)
     await using content = await served.ingest(bucket.folder, pieces, { signal })
-    // The size may have been unknown, and other parts arrive at the same time.
+    // Check the space again: the size may have been unknown, and other parts arrive concurrently.
     await uploads.requireRoom(0)
     const part = { number, cid: content.cid, sizeBytes: content.sizeBytes, note: partNotes.encode(pieces) }
     return await uploads.putPart(bucket.folder, upload, part)
@@ -85,13 +85,14 @@ export async function uploadPart(call: Call): Promise<Reply> {
   }
 }
 
-export async function completeUpload(call: Call): Promise<Reply> {
+export async function completeUpload(call: S3Call): Promise<Reply> {
   const { request } = call
   const bucket = await call.bucket('write')
   const listed = listedParts(await readDocument(call.body({ ignoresChecksum: true }), 'CompleteMultipartUpload'))
   using _ = call.keepAlive()
   const object = await complete(call, bucket, listed).catch(async (error: unknown) => {
-    // A client repeats the request if the reply was lost. Its condition may then fail on its own object.
+    // A retry after a lost reply finds the upload gone, or fails its precondition on the object that it created. Report
+    // success if the current object came from this upload.
     const mayBeRepeated = codeOf(error) === 'UPLOAD_UNKNOWN' || codeOf(error) === 'PreconditionFailed'
     const current = mayBeRepeated ? await bucket.head(request.key) : undefined
     if (!current || 'isDeleteMarker' in current) throw error
@@ -108,7 +109,7 @@ export async function completeUpload(call: Call): Promise<Reply> {
   }
 }
 
-async function complete(call: Call, bucket: Bucket, listed: readonly ListedPart[]): Promise<ObjectInfo> {
+async function complete(call: S3Call, bucket: Bucket, listed: readonly ListedPart[]): Promise<ObjectInfo> {
   const { request, served, uploads, signal } = call
   const upload = requestedUpload(call, bucket)
   return await uploads.complete(upload, async (stored) => {
@@ -120,7 +121,7 @@ async function complete(call: Call, bucket: Bucket, listed: readonly ListedPart[
   })
 }
 
-export async function abortUpload(call: Call): Promise<Reply> {
+export async function abortUpload(call: S3Call): Promise<Reply> {
   await call.uploads.abort(requestedUpload(call, await call.bucket('write')))
   return { status: 204 }
 }

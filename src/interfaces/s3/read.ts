@@ -1,9 +1,9 @@
 // Operations that read one object or one of its versions. Content is streamed, and only the blocks of the requested range are fetched.
 
 import mime from 'mime'
+import type { ObjectInfo } from '../../peer/buckets/objects.ts'
 import type { Bytes } from '../http/ranges.ts'
 import { element } from '../http/xml.ts'
-import type { ObjectInfo } from '../../peer/buckets/objects.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
 import {
   type Attributes,
@@ -16,7 +16,7 @@ import {
   partsOf,
   standardHeaders,
 } from './attributes.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { base64, checksumFieldOf, checksumHeader } from './checksums.ts'
 import { isModified, requestedRange } from './conditions.ts'
 import { dateOf, fields, resultDocument } from './documents.ts'
@@ -26,14 +26,14 @@ import { lockHeaders } from './locks.ts'
 import { headerValueOf, pageSize, partNumberOf, type S3Request, wholeNumber } from './request.ts'
 import { requestedObject } from './versions.ts'
 
-export async function getObject(call: Call): Promise<Reply> {
+export async function getObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
   const [object, bucket] = await requestedObject(call)
   const { folder } = bucket
   const attributes = attributesOf(object)
   const validators = { etag: etagOf(attributes), ...versionHeaders(object) }
   const described = describedBy(request, attributes)
-  // A header that the client has stored or asked for is part of the object.
+  // A Cache-Control value that the client stored or requested takes precedence.
   if (folder.isPrivate) described['cache-control'] ??= 'no-store'
   if (!isModified(request.headers, '', validators.etag, object.writtenMs))
     return { status: 304, headers: { ...validators, 'cache-control': described['cache-control'] } }
@@ -92,14 +92,14 @@ function requestedPart(
   return part
 }
 
-/** Clients verify what they receive, so an arbitrary range has no checksum. */
+/** The checksum headers of an object or one part. Other ranges get none, since clients verify the bytes received. */
 export function checksumHeaders(attributes: Attributes, range?: Bytes, part?: ObjectPart): Reply['headers'] {
   const value = range ? part?.checksum && base64(part.checksum.digest) : checksumText(attributes)
   if (!attributes.checksum || !value) return {}
   return { [checksumHeader(attributes.checksum.algorithm)]: value, 'x-amz-checksum-type': checksumType(attributes) }
 }
 
-export async function getAttributes(call: Call): Promise<Reply> {
+export async function getAttributes(call: S3Call): Promise<Reply> {
   const { headers } = call.request
   const [object] = await requestedObject(call)
   const attributes = attributesOf(object)
@@ -143,12 +143,12 @@ function describeParts(
   ]
 }
 
-export async function getObjectAcl(call: Call): Promise<Reply> {
+export async function getObjectAcl(call: S3Call): Promise<Reply> {
   await requestedObject(call)
   return privateAcl
 }
 
-export async function putObjectAcl(call: Call): Promise<Reply> {
+export async function putObjectAcl(call: S3Call): Promise<Reply> {
   await requestedObject(call, 'write')
   return await acceptPrivateAcl(call)
 }

@@ -8,13 +8,13 @@ export interface S3Request {
   readonly rawPath: string
   /** Empty if the request names none. */
   readonly bucket: string
-  /** The same, if the host names it and the whole path is the key. */
+  /** Equals `bucket` in a virtual-hosted request, where the whole path is the key. */
   readonly hostBucket?: string | undefined
   readonly key: string
   readonly query: ReadonlyMap<string, string>
   /** By lowercase name, with one character for each byte of the value. Includes the `x-amz-` parameters of a presigned URL. */
   readonly headers: ReadonlyMap<string, string>
-  /** The same without those parameters. */
+  /** Like `headers`, without the parameters of a presigned URL. */
   readonly sentHeaders: ReadonlyMap<string, string>
 }
 
@@ -94,7 +94,7 @@ export const encodePath = (text: string): string => encodeComponent(text).replac
 export const isHeaderName = (name: string): boolean => /^[-!#$%&'*+.^_`|~0-9a-z]+$/.test(name)
 export const isHeaderValue = (value: string): boolean => !/[^\t\x20-\x7e\x80-\xff]/.test(value)
 
-/** Text as the bytes of a header. */
+/** Encodes text as a header value, with one character per UTF-8 byte. Throws for control characters. */
 export function headerValueOf(text: string): string {
   const value = Buffer.from(text).toString('latin1')
   if (!isHeaderValue(value)) throw new S3Error('InvalidArgument', 'a header cannot contain control characters')

@@ -3,7 +3,7 @@
 
 import { standardHeaders } from './attributes.ts'
 import * as buckets from './buckets.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { algorithms, checksumHeader } from './checksums.ts'
 import { getCors, putCors } from './cors.ts'
 import { deleteObject, deleteObjects } from './delete.ts'
@@ -19,7 +19,7 @@ import * as tags from './tags.ts'
 import { getVersioning, putVersioning } from './versions.ts'
 import { putObject } from './write.ts'
 
-export type Operation = (call: Call) => Promise<Reply>
+export type Operation = (call: S3Call) => Promise<Reply>
 type Route = readonly [subresource: string | undefined, operation: Operation, parameters?: string]
 
 const listing = 'prefix delimiter encoding-type'
@@ -101,7 +101,7 @@ const knownHeaders = new Set([
     .map((name) => `x-amz-${name}`),
 ])
 
-/** Headers of features that are missing, with the values that ask for what happens anyway. */
+/** Headers of unsupported features, with the values that are accepted because they request the default behavior. */
 const defaultValues: Record<string, readonly string[]> = {
   'x-amz-acl': ['', 'private', 'bucket-owner-full-control'],
   'x-amz-object-ownership': ['BucketOwnerEnforced'],

@@ -5,12 +5,12 @@ import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { describeError } from '../../peer/home/errors.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
-import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { Addressing } from './addressing.ts'
 import { authenticate, claimOf } from './authenticate.ts'
-import { Call, sendError, sendReply, wireOf } from './call.ts'
+import { S3Call, sendError, sendReply, wireOf } from './call.ts'
 import { Cors } from './cors.ts'
 import { s3ErrorOf } from './errors.ts'
 import { Form, isForm } from './form.ts'
@@ -74,7 +74,7 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
       deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message} (request ${id})`)
     sendError(response, failure, id)
   }
-  // A form can be refused between two of its parts.
+  // Close the body's iterator, which is still open if a form was refused between two of its parts.
   await wire.return(undefined)
   if (!incoming.readableEnded) discardBody(incoming)
 }
@@ -100,7 +100,7 @@ async function answer(
   await served.run(gone, async (signal) => {
     await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))
     await cors.allow(response, sent, caller.grant, signal)
-    const call = new Call({ served, uploads, clock, wire: content, response, request, caller, signal })
+    const call = new S3Call({ served, uploads, clock, wire: content, response, request, caller, signal })
     const reply = await (form ? form.store(call, originOf(incoming)) : operationOf(request)(call))
     await sendReply(response, reply, signal)
   })

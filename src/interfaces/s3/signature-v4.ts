@@ -93,7 +93,10 @@ function claimOf(
   }
 }
 
-/** Otherwise the holder of a presigned upload could add `x-amz-copy-source` and read other objects. */
+/**
+ * Throws unless `host` and the `x-amz-` headers, except the payload hash, are signed. Otherwise anyone with a presigned
+ * upload URL could add `x-amz-copy-source` and read other objects.
+ */
 function requireSigned({ sentHeaders }: S3Request, names: readonly string[]): void {
   for (const name of ['host', ...sentHeaders.keys()])
     if ((name === 'host' || name.startsWith('x-amz-')) && name !== 'x-amz-content-sha256' && !names.includes(name))
@@ -108,7 +111,7 @@ export function requireRecent(signedMs: number, nowMs: number): void {
 /** `20130524T000000Z` */
 export const basicDate = (atMs: number): string => new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, '')
 
-/** Deriving a key takes four HMACs, and it stays the same for a day. */
+/** A cache of derived signing keys. Each takes four HMACs to derive, and stays the same for a day. */
 const signingKeys = new Lru<string, Buffer>(256)
 
 export class Signer {

@@ -2,9 +2,9 @@
 import { flat, message, text } from '../../core/shapes.ts'
 import { decoded } from '../../folders/bucket/formats.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'
-import { element, type Markup, type XmlElement } from '../http/xml.ts'
 import type { Tags } from '../../peer/buckets/objects.ts'
-import type { Call, Reply } from './call.ts'
+import { element, type Markup, type XmlElement } from '../http/xml.ts'
+import type { Reply, S3Call } from './call.ts'
 import { Children, fields, malformedXml, readSettings, resultDocument } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
@@ -21,27 +21,27 @@ export const tagsShape = flat(
 )
 const storedTags = message(tagsShape, { bytesMax: bucketLimits.documentBytesMax, refuse: invalidTag })
 
-export async function getTagging(call: Call): Promise<Reply> {
+export async function getTagging(call: S3Call): Promise<Reply> {
   const [object] = await requestedObject(call)
   return { headers: versionHeaders(object), xml: taggingDocument(object.tags ?? []) }
 }
 
-export async function putTagging(call: Call): Promise<Reply> {
+export async function putTagging(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   return await annotate(call, bucket, { tags: tagSetIn(await readSettings(call.body(), 'Tagging')) })
 }
 
-export async function deleteTagging(call: Call): Promise<Reply> {
+export async function deleteTagging(call: S3Call): Promise<Reply> {
   return { ...(await annotate(call, await call.bucket('write'), { tags: [] })), status: 204 }
 }
 
-export async function getBucketTagging(call: Call): Promise<Reply> {
+export async function getBucketTagging(call: S3Call): Promise<Reply> {
   const tags = decoded(storedTags, await (await call.bucket('read')).document('tagging'))
   if (!tags?.length) throw new S3Error('NoSuchTagSet', 'the bucket has no tags')
   return { xml: taggingDocument(tags) }
 }
 
-export async function putBucketTagging(call: Call): Promise<Reply> {
+export async function putBucketTagging(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const tags = tagSetIn(await readSettings(call.body(), 'Tagging'), s3Limits.bucketTagsMax)
   await bucket.setDocument('tagging', storedTags.encode(tags))

@@ -1,16 +1,16 @@
 // A bucket's versioning state, and finding or annotating the version that a request names.
 import type { Annotations, Bucket, DeleteMarker, ObjectInfo, Use } from '../../peer/buckets/objects.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { Children, fields, readSettings, resultDocument } from './documents.ts'
 import { noSuchKey, notImplemented, S3Error } from './errors.ts'
 import { isSet } from './request.ts'
 
-export async function getVersioning(call: Call): Promise<Reply> {
+export async function getVersioning(call: S3Call): Promise<Reply> {
   const { versioning } = await (await call.bucket('read')).settings()
   return { xml: resultDocument('VersioningConfiguration', fields({ Status: versioning })) }
 }
 
-export async function putVersioning(call: Call): Promise<Reply> {
+export async function putVersioning(call: S3Call): Promise<Reply> {
   const bucket = await call.bucket('write')
   const given = new Children(await readSettings(call.body(), 'VersioningConfiguration'), 'Status MfaDelete')
   if ((given.text('MfaDelete') ?? 'Disabled') !== 'Disabled') throw notImplemented('MFA delete')
@@ -27,19 +27,20 @@ export async function findObject(bucket: Bucket, key: string, version: string | 
   return await requireObject(bucket, await bucket.head(key, versionIdOf(version)), version)
 }
 
-export async function requestedObject(call: Call, use: Use = 'read'): Promise<[ObjectInfo, Bucket]> {
+export async function requestedObject(call: S3Call, use: Use = 'read'): Promise<[ObjectInfo, Bucket]> {
   const bucket = await call.bucket(use)
   return [await findObject(bucket, call.request.key, call.request.query.get('versionId')), bucket]
 }
 
-export async function annotate(call: Call, bucket: Bucket, annotations: Annotations): Promise<Reply> {
+export async function annotate(call: S3Call, bucket: Bucket, annotations: Annotations): Promise<Reply> {
   const { key, query } = call.request
   const versionId = versionIdOf(query.get('versionId'))
   const found = await bucket.annotate({ key, versionId, bypasses: asksToBypass(call), ...annotations })
   return { headers: versionHeaders(await requireObject(bucket, found, versionId)) }
 }
 
-export const asksToBypass = ({ request }: Call): boolean => isSet(request.headers, 'x-amz-bypass-governance-retention')
+export const asksToBypass = ({ request }: S3Call): boolean =>
+  isSet(request.headers, 'x-amz-bypass-governance-retention')
 
 export function versionHeaders(version: ObjectInfo | DeleteMarker): Record<string, string> {
   return {

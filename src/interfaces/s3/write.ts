@@ -13,7 +13,7 @@ import {
   type StoredHeaders,
 } from './attributes.ts'
 import { DigestedContent } from './body.ts'
-import type { Call, Reply } from './call.ts'
+import type { Reply, S3Call } from './call.ts'
 import { algorithmNamed } from './checksums.ts'
 import { isModified, preconditionFailed, writeCheck } from './conditions.ts'
 import { dateOf, fields, resultDocument } from './documents.ts'
@@ -25,7 +25,7 @@ import { parseObjectPath, parseQuery, type S3Request, splitOnce } from './reques
 import { requestedTags } from './tags.ts'
 import { findObject } from './versions.ts'
 
-export async function putObject(call: Call): Promise<Reply> {
+export async function putObject(call: S3Call): Promise<Reply> {
   const { request } = call
   if (request.headers.has('x-amz-copy-source')) return await copyObject(call)
   requireLength(request)
@@ -49,13 +49,13 @@ export async function requireLockable(bucket: Bucket, annotations: Annotations):
   if (annotations.retention || annotations.hold) await bucket.requireLockable(annotations)
 }
 
-/** Without either header, HTTP reads an empty body, which would replace the object. */
+/** Requires Content-Length or Transfer-Encoding. Without them the body reads as empty, and would replace the object. */
 export function requireLength({ headers }: S3Request): void {
   if (!headers.has('content-length') && !headers.has('transfer-encoding'))
     throw new S3Error('MissingContentLength', 'an upload needs Content-Length or Transfer-Encoding')
 }
 
-async function copyObject(call: Call): Promise<Reply> {
+async function copyObject(call: S3Call): Promise<Reply> {
   const { request, served, signal } = call
   const [copiesMetadata, copiesTags] = [copies(request, 'metadata'), copies(request, 'tagging')]
   if (request.headers.has('x-amz-copy-source-range'))
@@ -87,8 +87,8 @@ function copies({ headers }: S3Request, what: 'metadata' | 'tagging'): boolean {
   return directive === 'COPY'
 }
 
-/** The object that `x-amz-copy-source` names, if the key may read it and the conditions on it hold. */
-export async function copySource(call: Call): Promise<{ bucket: Bucket; object: ObjectInfo; isTarget: boolean }> {
+/** The object that `x-amz-copy-source` names. Throws unless the access key may read it and its preconditions hold. */
+export async function copySource(call: S3Call): Promise<{ bucket: Bucket; object: ObjectInfo; isTarget: boolean }> {
   const { request } = call
   const text = Buffer.from(request.headers.get('x-amz-copy-source') ?? '', 'latin1').toString()
   const [path, query] = splitOnce(text, '?')
@@ -104,7 +104,7 @@ export async function copySource(call: Call): Promise<{ bucket: Bucket; object: 
 }
 
 async function storeObject(
-  call: Call,
+  call: S3Call,
   bucket: Bucket,
   pieces: DigestedContent,
   { headers, annotations }: { headers: StoredHeaders; annotations: Annotations },
@@ -117,7 +117,7 @@ async function storeObject(
 
 /** Writes stored content to the request's key, under the request's conditions. */
 export async function commitObject(
-  { request, clock }: Call,
+  { request, clock }: S3Call,
   bucket: Bucket,
   content: Ingested,
   { attributes, annotations }: { attributes: Attributes; annotations: Annotations },

@@ -1,4 +1,4 @@
-// Opens the listeners of other protocols that the settings ask for. Each adapter is loaded only then.
+// Opens the S3 and WebDAV listeners that the settings ask for. Each adapter is loaded only if it is needed.
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Scope } from '../../base/scope.ts'
@@ -20,7 +20,10 @@ export async function openProtocol(
   return await (await adapters[protocol].load())(peer, options)
 }
 
-/** Throws only for a listener that a flag asks for. A peer goes on without a saved one: others count on what it keeps. */
+/**
+ * Throws only if a listener that a flag asks for fails. If one from the saved settings fails, the peer warns and keeps
+ * running, because other members depend on its copies.
+ */
 export async function openProtocols(
   { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },
   wanted: Partial<Config>,

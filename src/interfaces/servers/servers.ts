@@ -1,18 +1,20 @@
-// Opens the HTTP listeners of a peer: the API with its page, a hub's routing API, the gateway and links. `potluck start` opens all
-// of them, and the library those that it is asked for. Each is loaded only then.
+// Opens the HTTP listeners of a peer: the API with its page, a hub's routing API, the gateway and links. `potluck
+// start` opens all of them, and the library only those that the application asks for. Each is loaded when it is opened.
+
 import { hkdfSync } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { Gateway } from '../gateway/server.ts'
+import { Proxies } from '../../network/p2p/proxies.ts'
 import type { Config } from '../../peer/home/config.ts'
 import type { Home } from '../../peer/home/home.ts'
 import { version } from '../../peer/home/version.ts'
+import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import type { Gateway } from '../gateway/server.ts'
 import { serveDevices } from '../http/devices/serve.ts'
 import type { ApiServer } from '../http/server.ts'
-import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 
 export interface ServersDeps {
   peer: LocalPeer
@@ -24,7 +26,10 @@ export interface ServersDeps {
 
 type Wanted = Partial<Pick<Config, 'api' | 'api.published' | 'gateway' | 'links.home'>>
 
-/** Throws API_FAILED, but not for the gateway or links: others count on what the peer keeps. */
+/**
+ * Throws API_FAILED. If only the gateway or the listener for links fails, the peer warns and keeps running, because
+ * other members depend on its copies.
+ */
 export async function openServers(
   deps: ServersDeps,
   wanted: Wanted,
@@ -46,12 +51,19 @@ export async function openServers(
   return { api, gateway }
 }
 
-/** Serves the index of a hub, tells connected peers where, and returns its URL. Throws API_FAILED. */
-export async function openHubIndex({ peer, scope }: ServersDeps): Promise<string> {
+/** Serves a hub's routing API, announces its port to connected peers, and returns its URL. Throws API_FAILED. */
+export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<string> {
   const { openRoutingServer } = await import('../http/routing-server.ts')
   const index = peer.routing
-  const server = scope.use(await openRoutingServer({ index, clock: systemClock }, hostPort(peer.settings.routing)))
-  index.servedAt(server.port)
+  const { routing, proxies } = peer.settings
+  const server = scope.use(
+    await openRoutingServer(
+      { index, clock: systemClock },
+      { ...hostPort(routing), proxies: new Proxies(proxies, log) },
+    ),
+  )
+  // Behind a proxy, others cannot reach this port.
+  if (proxies.length === 0) index.servedAt(server.port)
   return server.address
 }
 
@@ -63,7 +75,7 @@ async function openApi(
 ): Promise<ApiServer> {
   const { openApiServer } = await import('../http/server.ts')
   const { Sessions } = await import('../http/sessions.ts')
-  // Browsers stay logged in across restarts, because their sessions follow from the peer's identity.
+  // Browsers stay logged in across restarts, because the session key is derived from the peer's identity key.
   const identity = (await home.readSecret('identity.key')) ?? systemRandom.bytes(32)
   const sessions = new Sessions(new Uint8Array(hkdfSync('sha256', identity, '', 'potluck page', 32)), systemClock)
   const served = {

@@ -4,13 +4,13 @@ import { once } from 'node:events'
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import { requireOutsideRules } from '../../folders/ignore/protection.ts'
-import { type Content, childrenOf, element, readXml, type XmlElement, xmlDeclaration } from '../http/xml.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
 import type { ServedFolders, Use } from '../../peer/buckets/folders.ts'
+import { type Content, childrenOf, element, readXml, type XmlElement, xmlDeclaration } from '../http/xml.ts'
 import type { DeadProperties } from './dead-properties.ts'
 import { type ConditionList, parseIf } from './if-header.ts'
 import { davLimits } from './limits.ts'
-import type { Locks } from './locks.ts'
+import type { DavLocks } from './locks.ts'
 import { isOnServer, type Path, parsePath } from './paths.ts'
 import { Refusal } from './refusal.ts'
 import { type Resource, resourceIn } from './resources.ts'
@@ -18,7 +18,7 @@ import type { Space } from './space.ts'
 
 export interface Services {
   readonly served: ServedFolders
-  readonly locks: Locks
+  readonly locks: DavLocks
   readonly properties: DeadProperties
   readonly space: Space
   readonly clock: Clock
@@ -27,17 +27,17 @@ export interface Services {
 export const dav = 'DAV:'
 export const xmlType = 'application/xml; charset=utf-8'
 
-export class Call {
+export class DavCall {
   readonly services: Services
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly grant: Grant
   readonly signal: AbortSignal
   readonly path: Path
-  /** Of the If header. */
+  /** The condition lists of the If header. */
   readonly lists: readonly ConditionList[]
 
-  constructor(parts: Pick<Call, 'services' | 'request' | 'response' | 'grant' | 'signal'>) {
+  constructor(parts: Pick<DavCall, 'services' | 'request' | 'response' | 'grant' | 'signal'>) {
     this.services = parts.services
     this.request = parts.request
     this.response = parts.response
@@ -73,7 +73,7 @@ export class Call {
     return await resourceIn(folder, path.slice(1))
   }
 
-  /** Runs while no other request changes the folder, so what `work` checks still holds when it writes. */
+  /** Runs `work` while no other request changes the folder, so that its checks still hold when it writes. */
   change<T>(work: (resource: Resource) => Promise<T>, path: Path = this.path): Promise<T> {
     return this.services.served.change(this.grant, folderOf(path), { signal: this.signal }, async (folder) => {
       requireOutsideRules(path.slice(1))
@@ -81,7 +81,7 @@ export class Call {
     })
   }
 
-  /** Throws if the body is cut off. To stop reading it leaves the connection open for the answer. */
+  /** The request body, which throws if it is cut off. Abandoning it leaves the connection open for the response. */
   body(): AsyncIterable<Uint8Array> {
     if (this.header('expect')) this.response.writeContinue()
     return this.request.iterator({ destroyOnReturn: false })
@@ -97,7 +97,7 @@ export class Call {
     return root
   }
 
-  /** Waits while the client is behind. */
+  /** Writes to the response, and waits if its buffer is full. */
   async write(chunk: Uint8Array | string): Promise<void> {
     if (!this.response.write(chunk)) await once(this.response, 'drain', { signal: this.signal })
   }

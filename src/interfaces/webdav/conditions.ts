@@ -1,6 +1,6 @@
 // What must hold before a request is carried out: the conditional headers of HTTP, WebDAV's If header, and locks.
 import type { IncomingHttpHeaders } from 'node:http'
-import type { Call } from './call.ts'
+import type { DavCall } from './call.ts'
 import { holds, tokensIn } from './if-header.ts'
 import type { Change } from './locks.ts'
 import { Refusal, refusalOf } from './refusal.ts'
@@ -19,9 +19,9 @@ export function failedCondition(
   const since = (date = ''): 'same' | 'changed' | undefined => {
     const dateMs = Date.parse(date)
     if (!current || Number.isNaN(dateMs)) return undefined
-    // A writer may have its date from a listing.
+    // A writing client may have taken its date from a listing, which shows `fileTime`.
     if (dateMs === Number(current.modified) || (!isRead && dateMs === Number(current.fileTime))) return 'same'
-    // A date from before the write may be that of a version which is no longer kept.
+    // A date before `written` counts as changed, since it may belong to an earlier version that is no longer kept.
     return dateMs >= Math.max(Number(current.modified), Number(current.written)) ? 'same' : 'changed'
   }
   const { 'if-match': match, 'if-none-match': noneMatch } = headers
@@ -33,7 +33,7 @@ export function failedCondition(
 }
 
 /** Throws 412, or 304 for a GET or HEAD. `resource` is that of the request. */
-export async function requireConditions(call: Call, resource: Resource): Promise<void> {
+export async function requireConditions(call: DavCall, resource: Resource): Promise<void> {
   if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
   const current = resource.entry && (await validatorsOf(resource))
   const { headers, method } = call.request
@@ -43,7 +43,7 @@ export async function requireConditions(call: Call, resource: Resource): Promise
 }
 
 /** Throws 423 unless the request has the tokens of all locks that the change affects. */
-export function requireUnlocked(call: Call, resource: Resource, change: Change): void {
+export function requireUnlocked(call: DavCall, resource: Resource, change: Change): void {
   const tokens = tokensIn(call.lists)
   call.services.locks.requireHeld(
     placeOf(resource),
@@ -52,7 +52,7 @@ export function requireUnlocked(call: Call, resource: Resource, change: Change):
   )
 }
 
-async function ifHolds(call: Call, own: Resource): Promise<boolean> {
+async function ifHolds(call: DavCall, own: Resource): Promise<boolean> {
   for (const list of call.lists) {
     const resource = list.url === undefined ? own : await tagged(call, list.url)
     const tokens = resource ? call.services.locks.covering(placeOf(resource)).map(({ token }) => token) : []
@@ -61,8 +61,10 @@ async function ifHolds(call: Call, own: Resource): Promise<boolean> {
   return false
 }
 
-/** Undefined also for what the key may not read: a condition must not reveal anything about it. */
-async function tagged(call: Call, url: string): Promise<Resource | undefined> {
+/**
+ * The resource that a URL in the If header names. Undefined if the key may not read it, so that nothing is revealed.
+ */
+async function tagged(call: DavCall, url: string): Promise<Resource | undefined> {
   const path = call.pathOf(url)
   try {
     return path && (await call.locate('read', path))

@@ -1,5 +1,6 @@
-// The properties that clients set, in a table of this member. A key has one fixed-size hash for each level of the resource's place,
-// so a directory's subtree is one range. A value is a JSON list of `DeadProperty`. Callers serialize the changes of one folder.
+// Stores the properties that clients set ("dead" in RFC 4918) in a table on this member only. A key has a fixed-size
+// hash of the folder's ID and of each path segment, so a subtree is one key range. A value is a JSON list of
+// `DeadProperty`. Callers must not change one folder's properties concurrently.
 import { createHash } from 'node:crypto'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import type { XmlName } from '../http/xml.ts'
@@ -20,7 +21,7 @@ const keyCharactersMax = levelCharacters * davLimits.propertyLevelsMax
 
 export class DeadProperties {
   readonly #table: Table
-  /** By the key of a folder, the size of its rows. Counted at its first change. */
+  /** The total size of each folder's rows, by the folder's key prefix. Computed when its properties first change. */
   readonly #usedBytes = new Map<string, number>()
 
   constructor(table: Table) {
@@ -70,7 +71,7 @@ export class DeadProperties {
       : this.#table.range({ from: prefix, to: `${prefix}~`, ...(limit && { limit }) })
   }
 
-  /** All rows belong to one folder. */
+  /** Checks the limits, and returns the function that writes the rows. All rows must belong to one folder. */
   #prepare(rows: Rows): () => Promise<void> {
     const folder = rows.keys().next().value?.slice(0, levelCharacters)
     if (folder === undefined) return async () => {}

@@ -2,7 +2,7 @@
 
 import mime from 'mime'
 import { rangeOf } from '../http/ranges.ts'
-import type { Call } from './call.ts'
+import type { DavCall } from './call.ts'
 import { requireConditions } from './conditions.ts'
 import { Refusal } from './refusal.ts'
 import { requireEntry } from './resources.ts'
@@ -12,7 +12,7 @@ export function mediaTypeOf(name: string): string {
   return (name.includes('.') && mime.getType(name)) || 'application/octet-stream'
 }
 
-export async function get(call: Call): Promise<void> {
+export async function get(call: DavCall): Promise<void> {
   const { response, signal } = call
   if (call.path.length === 0) return describeCollection(call)
   const resource = await call.locate('read')
@@ -40,7 +40,7 @@ export async function get(call: Call): Promise<void> {
   if (call.request.method === 'HEAD' || length === 0) return call.end(status, headers)
   let sentBytes = 0
   for await (const bytes of call.services.served.read(resource.folder, cid, { offset, length, signal })) {
-    // Only now, so that content that nobody has gets an error status.
+    // The headers wait for the first bytes, so that unavailable content gets an error status.
     if (!response.headersSent) response.writeHead(status, headers)
     sentBytes += bytes.length
     await call.write(bytes)
@@ -49,7 +49,7 @@ export async function get(call: Call): Promise<void> {
   response.end()
 }
 
-function describeCollection({ response }: Call, validators: Record<string, string> = {}): void {
+function describeCollection({ response }: DavCall, validators: Record<string, string> = {}): void {
   const text = 'This is a WebDAV directory. Open its URL in a file manager or another WebDAV client.\n'
   response.writeHead(200, { ...validators, 'content-type': 'text/plain', 'content-length': text.length }).end(text)
 }

@@ -8,7 +8,7 @@ export const davLimits = {
   namespaceCharactersMax: 512,
   /** Each condition of an If header may cost a look-up. */
   conditionsMax: 128,
-  /** Dead properties of one resource, and of one folder. */
+  /** The total size of the client-set ("dead") properties of one resource, and of one folder. */
   propertyBytesMax: 16 * KiB,
   folderPropertyBytesMax: 32 * KiB * KiB,
   /** Levels of a path with dead properties: each takes 12 bytes of a table key. */
@@ -17,14 +17,14 @@ export const davLimits = {
   locksOfKeyMax: 1_000,
   locksOfPathMax: 32,
   lockOwnerBytesMax: 2 * KiB,
-  /** The lock of a client that has crashed blocks others for this long. */
+  /** The longest lock timeout, and so the longest that a crashed client can block others. */
   lockSecondsMax: 3_600,
   /** Files and directories of one COPY or MOVE, whose plan is held in memory. */
   transferItemsMax: 100_000,
-  /** Files that are copied to another folder in one change. Each holds a lease until then. */
+  /** Entries per commit when copying to another folder. Each file holds a lease until its commit. */
   transferBatchItems: 200,
   /** A listing is sent in pieces of about this size. */
   listingChunkCharacters: 64 * KiB,
-  /** How long the free space of the members is used before they are asked again. */
+  /** How long the members' free space is cached. */
   spaceCachedMs: 10_000,
 } as const

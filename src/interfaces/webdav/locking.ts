@@ -1,7 +1,7 @@
 // LOCK and UNLOCK: taking, refreshing and releasing a lock. To lock an unused name creates an empty file.
 import { Readable } from 'node:stream'
 import { childrenOf, element, serialize, type XmlElement } from '../http/xml.ts'
-import { type Call, dav, sendXml } from './call.ts'
+import { type DavCall, dav, sendXml } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
 import { tokensIn } from './if-header.ts'
 import { davLimits } from './limits.ts'
@@ -11,12 +11,12 @@ import { Refusal } from './refusal.ts'
 import { placeOf, type Resource, requireCreatable } from './resources.ts'
 import { fileItem, store } from './write.ts'
 
-export async function lock(call: Call): Promise<void> {
+export async function lock(call: DavCall): Promise<void> {
   const { locks } = call.services
   const info = await call.xml('lockinfo')
   if (!info) return await refresh(call)
   const asked = { ...parseLockInfo(info), keyId: call.grant.id, isDeep: call.depth('0', 'infinity') === 'infinity' }
-  // As a change, so that no write that has passed its lock check is still under way.
+  // `change` waits for writes that have already passed their lock check, so none completes after the lock is granted.
   const [granted, isNew] = await call.change(async (resource): Promise<[Lock, boolean]> => {
     const { entry } = resource
     if (!entry) requireCreatable(resource)
@@ -38,7 +38,7 @@ export async function lock(call: Call): Promise<void> {
   sendLock(call, isNew ? 201 : 200, granted)
 }
 
-export async function unlock(call: Call): Promise<void> {
+export async function unlock(call: DavCall): Promise<void> {
   const { locks } = call.services
   const token = call.header('lock-token')?.replace(/^<|>$/g, '')
   if (!token) throw new Refusal(400, 'the Lock-Token header is missing')
@@ -50,7 +50,7 @@ export async function unlock(call: Call): Promise<void> {
   call.end(204)
 }
 
-async function refresh(call: Call): Promise<void> {
+async function refresh(call: DavCall): Promise<void> {
   const { locks } = call.services
   const tokens = tokensIn(call.lists)
   if (tokens.size === 0) throw new Refusal(400, 'a LOCK needs a body, or a lock token in its If header')
@@ -77,16 +77,16 @@ function parseLockInfo(info: XmlElement): Pick<LockRequest, 'isExclusive' | 'own
   return { isExclusive, owner }
 }
 
-function secondsOf(call: Call): number {
+function secondsOf(call: DavCall): number {
   const seconds = /^second-(\d+)/i.exec(call.header('timeout') ?? '')?.[1]
   return seconds === undefined ? davLimits.lockSecondsMax : Math.max(1, Number(seconds))
 }
 
-async function createEmpty(call: Call, resource: Resource): Promise<void> {
+async function createEmpty(call: DavCall, resource: Resource): Promise<void> {
   await using content = await call.services.served.ingest(resource.folder, Readable.from([]), { signal: call.signal })
   await store(call, resource, fileItem(call, resource, content))
 }
 
-function sendLock(call: Call, status: number, held: Lock): void {
+function sendLock(call: DavCall, status: number, held: Lock): void {
   sendXml(call.response, status, 'D:prop', element('D:lockdiscovery', call.services.locks.describe(held)))
 }

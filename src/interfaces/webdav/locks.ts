@@ -18,14 +18,14 @@ export interface LockRequest {
 
 export interface Lock extends LockRequest {
   readonly token: string
-  /** Monotonic. */
+  /** The expiry, on the monotonic clock. */
   untilMs: number
 }
 
 /** `content` changes a resource itself. `name` creates or removes it, which also changes its parent and all below it. */
 export type Change = 'content' | 'name'
 
-export class Locks {
+export class DavLocks {
   readonly #clock: Clock
   readonly #random: Random
   readonly #byPlace = new Map<string, Lock[]>()
@@ -44,7 +44,7 @@ export class Locks {
       .filter((lock) => lock.untilMs > nowMs && (lock.isDeep || lock.place.length === place.length))
   }
 
-  /** Throws 423 unless `isHeld` accepts a lock of each locked resource that the change affects. */
+  /** Throws 423 unless every locked resource that the change affects has a lock for which `isHeld` is true. */
   requireHeld(place: Path, change: Change, isHeld: (lock: Lock) => boolean): void {
     const others = change === 'name' ? [place.slice(0, -1), ...this.#within(place).map((lock) => lock.place)] : []
     for (const affected of [place, ...others]) {
@@ -101,7 +101,7 @@ export class Locks {
     ])
   }
 
-  /** Also drops all expired locks. */
+  /** The locks at or below a path. Also drops all expired locks. */
   #within(place: Path): Lock[] {
     const nowMs = this.#clock.monotonicMs()
     const found: Lock[] = []

@@ -35,7 +35,7 @@ export function isOnServer(url: string, hosts: readonly (string | undefined)[]):
   return host === undefined ? url.startsWith('/') : hosts.some((own) => own !== undefined && plain(own) === plain(host))
 }
 
-/** Only ASCII that is safe in XML and in headers. */
+/** Percent-encodes a path as a URL path, which is safe in XML and in headers. */
 export function hrefOf(path: Path, isCollection: boolean): string {
   const href = path.map((name) => `/${encodeURIComponent(name.toWellFormed())}`).join('')
   return isCollection ? `${href}/` : href

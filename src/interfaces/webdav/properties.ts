@@ -14,7 +14,7 @@ export const windowsNamespace = 'urn:schemas-microsoft-com:'
 export interface Described {
   readonly path: Path
   readonly isCollection: boolean
-  /** Undefined for the root and what it lists: folders are not opened for that. */
+  /** Undefined for the root and the folders in its listing, because listing the root does not open them. */
   readonly entry?: Entry
   readonly activeLocks?: readonly Markup[]
   readonly dead?: readonly DeadProperty[]
@@ -25,7 +25,7 @@ export type Query = { kind: 'propname' } | { kind: 'allprop' | 'prop'; names: re
 
 const supportedLock = [true, false].map((isExclusive) => element('D:lockentry', lockKind(isExclusive)))
 
-/** By name in the DAV: namespace. Undefined: this resource does not have it. */
+/** The computed properties, by name in the DAV: namespace. Each returns undefined for a resource that lacks it. */
 const live = new Map<string, (resource: Described) => Content>([
   ['resourcetype', ({ isCollection }) => (isCollection ? element('D:collection') : '')],
   ['displayname', ({ path }) => path.at(-1) ?? ''],

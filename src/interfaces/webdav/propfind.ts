@@ -1,9 +1,9 @@
-// PROPFIND. The answer is written while the directory is read, so its size does not matter.
+// PROPFIND. The response is streamed while the directory is read, so a large listing is never held in memory.
 
 import { Breaks } from '../../base/breaks.ts'
 import { isMarkerIn } from '../../folders/objects/markers.ts'
 import { childrenOf, element, type XmlElement, xmlDeclaration } from '../http/xml.ts'
-import { type Call, dav, xmlType } from './call.ts'
+import { type DavCall, dav, xmlType } from './call.ts'
 import { requireConditions } from './conditions.ts'
 import { davLimits } from './limits.ts'
 import type { Path } from './paths.ts'
@@ -11,14 +11,14 @@ import { type Described, isQuota, type Query, responseTo } from './properties.ts
 import { Refusal } from './refusal.ts'
 import { type Entry, entriesIn, placeOf, requireEntry } from './resources.ts'
 
-export async function propfind(call: Call): Promise<void> {
+export async function propfind(call: DavCall): Promise<void> {
   const query = queryOf(await call.xml('propfind'))
   const wantsQuota = query.kind !== 'propname' && query.names.some(isQuota)
   await sendResponses(call, query, call.path.length === 0 ? inRoot(call, wantsQuota) : inFolder(call, wantsQuota))
 }
 
 /** Answers for an empty file that is not stored. */
-export async function propfindEmptyFile(call: Call): Promise<void> {
+export async function propfindEmptyFile(call: DavCall): Promise<void> {
   await sendResponses(call, queryOf(await call.xml('propfind')), [{ path: call.path, isCollection: false }])
 }
 
@@ -30,7 +30,7 @@ function queryOf(root: XmlElement | undefined): Query {
   throw new Refusal(400, 'a propfind needs prop, allprop or propname')
 }
 
-async function sendResponses(call: Call, query: Query, all: AsyncIterable<Described> | Described[]): Promise<void> {
+async function sendResponses(call: DavCall, query: Query, all: AsyncIterable<Described> | Described[]): Promise<void> {
   const { response, signal } = call
   const breaks = new Breaks(call.services.clock)
   let text = `${xmlDeclaration}<D:multistatus xmlns:D="${dav}">`
@@ -48,15 +48,16 @@ async function sendResponses(call: Call, query: Query, all: AsyncIterable<Descri
   response.end(text)
 }
 
-function listsEntries(call: Call, isCollection: boolean): boolean {
-  // RFC 4918 suggests infinity, which is refused. Clients that send no Depth only ask whether a directory exists, or list it.
+function listsEntries(call: DavCall, isCollection: boolean): boolean {
+  // Default to 1, although RFC 4918 suggests infinity, which this server refuses. Clients that send no Depth only check
+  // that a directory exists, or list it.
   const depth = call.header('depth') === undefined ? '1' : call.depth('0', '1', 'infinity')
   if (isCollection && depth === 'infinity')
     throw new Refusal(403, 'the Depth must be 0 or 1', { condition: element('D:propfind-finite-depth') })
   return isCollection && depth === '1'
 }
 
-async function* inRoot(call: Call, wantsQuota: boolean): AsyncGenerator<Described> {
+async function* inRoot(call: DavCall, wantsQuota: boolean): AsyncGenerator<Described> {
   const { served, space } = call.services
   const names = listsEntries(call, true) ? await served.names(call.grant, { signal: call.signal }) : []
   const disk = wantsQuota ? await served.diskSpace() : undefined
@@ -68,7 +69,7 @@ async function* inRoot(call: Call, wantsQuota: boolean): AsyncGenerator<Describe
   for (const name of names) yield { path: [name], isCollection: true }
 }
 
-async function* inFolder(call: Call, wantsQuota: boolean): AsyncGenerator<Described> {
+async function* inFolder(call: DavCall, wantsQuota: boolean): AsyncGenerator<Described> {
   const { locks, properties, space } = call.services
   const resource = await call.locate('read')
   const own = requireEntry(resource)

@@ -1,6 +1,6 @@
 // PROPPATCH. Either all of its instructions are carried out, or none.
 import { childrenOf, element, serialize, textOf, type XmlElement } from '../http/xml.ts'
-import { type Call, dav, sendXml } from './call.ts'
+import { type DavCall, dav, sendXml } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
 import { hrefOf } from './paths.ts'
 import { emptyElement, isModificationTime, isProtected, isSameName, propstat, windowsNamespace } from './properties.ts'
@@ -12,7 +12,7 @@ interface Instruction {
   readonly isSet: boolean
 }
 
-export async function proppatch(call: Call): Promise<void> {
+export async function proppatch(call: DavCall): Promise<void> {
   const instructions = childrenOf(await call.xml('propertyupdate'), undefined, dav)
     .filter(({ name }) => name === 'set' || name === 'remove')
     .flatMap((one) =>
@@ -48,7 +48,7 @@ function timeOf(property: XmlElement): number | undefined {
   return parseTime(textOf(property).trim())
 }
 
-async function apply(call: Call, resource: Resource, instructions: readonly Instruction[]): Promise<200 | 507> {
+async function apply(call: DavCall, resource: Resource, instructions: readonly Instruction[]): Promise<200 | 507> {
   const { properties } = call.services
   const { item } = requireEntry(resource)
   let dead = properties.get(placeOf(resource))
@@ -62,7 +62,7 @@ async function apply(call: Call, resource: Resource, instructions: readonly Inst
     await properties.set(placeOf(resource), dead)
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
-    // Windows sets these on every file, and reports a copy as failed if it cannot.
+    // Report success if only Windows properties failed: it sets them on every file, and would fail the whole copy.
     if (instructions.some(({ property }) => property.namespace !== windowsNamespace)) return 507
   }
   // Directories have no time of their own.

@@ -13,7 +13,7 @@ import { Refusal } from './refusal.ts'
 
 export type Entry = Pick<Shown, 'item' | 'below' | 'entries' | 'row'>
 
-/** A place in a folder, at which there may be nothing. */
+/** A path in a folder. `entry` is undefined if nothing exists there. */
 export interface Resource {
   readonly folder: OpenFolder
   /** Below the top of the folder, in the spelling that is stored. */
@@ -26,7 +26,7 @@ export const directoryItem = { type: 'folder', mode: 0o755 } as const
 /** The last moment that HTTP's dates can express. */
 const lastMs = Date.UTC(9999, 11, 31, 23, 59, 59)
 
-/** Finder sends names decomposed. A name finds the entry in either Unicode form, and a new name is composed. */
+/** Resolves a path. Finder sends names in NFD, so both Unicode forms match an entry. New names use NFC. */
 export async function resourceIn(folder: OpenFolder, path: Path): Promise<Resource> {
   const { nodes, state } = folder.state
   const names: string[] = []
@@ -43,7 +43,7 @@ export async function resourceIn(folder: OpenFolder, path: Path): Promise<Resour
   return { folder, names, entry: entry?.item.type === 'link' ? undefined : entry, parent }
 }
 
-/** Identifies a resource for locks and dead properties. A private folder has two names, so its ID is used. */
+/** The key for locks and stored properties. It uses the folder's ID, since a URL may name a folder by name or by ID. */
 export function placeOf({ folder, names }: Pick<Resource, 'folder' | 'names'>): Path {
   return [folder.options.id, ...names]
 }
@@ -58,7 +58,7 @@ export async function* entriesIn(folder: OpenFolder, directory: Directory | unde
   yield* shownIn(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** A CID, so it is the same on every member. That of a directory changes with anything below it. */
+/** The ETag is a CID, so it is the same on every member. A directory's changes whenever anything below it does. */
 export function etagOf({ item, below }: Entry): string {
   return `"${item.type === 'folder' ? (below?.names ?? 'empty') : item.cid}"`
 }
@@ -95,7 +95,7 @@ export function requireBelowTop({ names }: Resource): void {
     throw new Refusal(403, "a folder cannot be moved, replaced or removed here; see 'potluck folder'")
 }
 
-/** A directory that was made only by putting files into it would vanish with its last entry. */
+/** The change that makes an implicit parent directory explicit. Otherwise it would vanish with its last entry. */
 export function keepingParent({ names, parent }: Resource): Put[] {
   const isImplicit = names.length > 1 && parent?.item.type === 'folder' && parent.entries.length === 0
   return isImplicit ? [{ names: names.slice(0, -1), item: directoryItem, before: null }] : []

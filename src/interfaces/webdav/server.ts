@@ -4,15 +4,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
-import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
-import { dropBody } from '../http/replies.ts'
 import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
-import { Call, type Services, sendXml } from './call.ts'
+import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
+import { dropBody } from '../http/replies.ts'
+import { DavCall, type Services, sendXml } from './call.ts'
 import { DeadProperties } from './dead-properties.ts'
 import { get } from './get.ts'
 import { lock, unlock } from './locking.ts'
-import { Locks } from './locks.ts'
+import { DavLocks } from './locks.ts'
 import { propfind, propfindEmptyFile } from './propfind.ts'
 import { proppatch } from './proppatch.ts'
 import { Refusal, refusalOf } from './refusal.ts'
@@ -28,7 +28,7 @@ export interface WebdavOptions {
   clock?: Clock
 }
 
-const methods = new Map<string, (call: Call) => Promise<void>>([
+const methods = new Map<string, (call: DavCall) => Promise<void>>([
   ['GET', get],
   ['HEAD', get],
   ['PUT', put],
@@ -43,7 +43,10 @@ const methods = new Map<string, (call: Call) => Promise<void>>([
 ])
 const allow = ['OPTIONS', ...methods.keys()].join(', ')
 
-/** A browser remembers the credentials, so users' files must not run as this origin, and other sites must not embed them. */
+/**
+ * Headers of every response. A browser remembers the credentials, so users' files must not run scripts in this origin,
+ * and other sites must not embed them.
+ */
 const everyAnswer = new Map([
   ['content-security-policy', 'sandbox'],
   ['x-content-type-options', 'nosniff'],
@@ -51,7 +54,7 @@ const everyAnswer = new Map([
   ['cache-control', 'private, no-cache'],
 ])
 
-/** At the top of a volume, these keep macOS from downloading every file for its search index and previews. */
+/** Empty files that are simulated at a volume's root, so that macOS does not download all files to index or preview. */
 const finderMarkers = new Set(['.metadata_never_index', '.ql_disablethumbnails'])
 
 /** Throws CONFIG_INVALID and API_FAILED. */
@@ -63,7 +66,7 @@ export function openWebdav(
   const services: Services = {
     served,
     clock,
-    locks: new Locks({ clock, random: systemRandom }),
+    locks: new DavLocks({ clock, random: systemRandom }),
     properties: new DeadProperties(served.table('webdav')),
     space: new Space(peer, clock),
   }
@@ -80,7 +83,7 @@ export function openWebdav(
         using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
         if (request.method === 'OPTIONS')
           response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()
-        else await dispatch(new Call({ services, request, response, grant, signal }))
+        else await dispatch(new DavCall({ services, request, response, grant, signal }))
       })
     } catch (error) {
       if (gone.signal.aborted || request.socket.destroyed) return
@@ -124,7 +127,7 @@ function unauthorized(): Refusal {
   })
 }
 
-async function dispatch(call: Call): Promise<void> {
+async function dispatch(call: DavCall): Promise<void> {
   const { path, request } = call
   const method = methods.get(request.method ?? '')
   if (!method) throw new Refusal(405, 'this method is not supported', { headers: { allow } })
@@ -143,7 +146,7 @@ async function dispatch(call: Call): Promise<void> {
 }
 
 function refuse(response: ServerResponse, { status, message, condition, headers }: Refusal): void {
-  // The client must not take a part of the answer for all of it.
+  // Break the connection, so that the client does not mistake a partial response for a complete one.
   if (response.headersSent) return void response.destroy()
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value)
   if (status === 304) return void response.writeHead(status).end()

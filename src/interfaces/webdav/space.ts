@@ -15,7 +15,7 @@ export class Space {
     this.#clock = clock
   }
 
-  /** A write is stored on this disk first. Unless the folder has a directory here, it then needs room in the cluster. */
+  /** The free space on this disk, capped by the cluster's free space unless the folder has a directory here. */
   async availableBytes(folder: OpenFolder | undefined): Promise<number> {
     const { freeBytes } = await this.#peer.served.diskSpace()
     if (folder?.options.path !== undefined) return freeBytes
@@ -25,7 +25,7 @@ export class Space {
     return Math.min(freeBytes, await this.#cluster.freeBytes)
   }
 
-  /** A member that does not answer counts as empty, so that writes work offline. */
+  /** The cluster's free space. An unreachable member counts with its full capacity, so that writes work offline. */
   async #clusterBytes(): Promise<number> {
     const members = await Array.fromAsync(this.#peer.members()).catch(() => [])
     const giving = members.filter(({ state, capacity }) => state === 'joined' && capacity > 0)

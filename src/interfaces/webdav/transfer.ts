@@ -5,7 +5,7 @@ import { limits } from '../../core/limits.ts'
 import type { Put } from '../../folders/map/put.ts'
 import { tagOf } from '../../folders/map/tags.ts'
 import { planMove } from '../../folders/state/move.ts'
-import type { Call } from './call.ts'
+import type { DavCall } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
 import { davLimits } from './limits.ts'
 import { isWithin, type Path } from './paths.ts'
@@ -25,7 +25,7 @@ import {
 import { requireRoom } from './space.ts'
 
 interface Transfer {
-  readonly call: Call
+  readonly call: DavCall
   readonly to: Path
   readonly isMove: boolean
   readonly isDeep: boolean
@@ -35,7 +35,7 @@ interface Transfer {
 /** An entry, and its path relative to the source. */
 type Found = readonly [below: Path, Entry]
 
-export async function transfer(call: Call): Promise<void> {
+export async function transfer(call: DavCall): Promise<void> {
   const destination = call.header('destination')
   if (!destination) throw new Refusal(400, 'the Destination header is missing')
   const to = call.pathOf(destination)
@@ -110,7 +110,7 @@ async function betweenFolders(asked: Transfer, source: Resource, first: Resource
       const puts = batch.map(([below, item]) => ({ names: [...target.names, ...below], item }))
       if (at > 0) {
         requireUnlocked(call, target, 'name')
-        // What others have put there meanwhile stays, as a conflict.
+        // A file that another client has written there meanwhile is kept, as a conflict.
         return await target.folder.state.put(
           puts.map((put) => ({ ...put, before: null })),
           { signal },
@@ -131,8 +131,8 @@ async function betweenFolders(asked: Transfer, source: Resource, first: Resource
   return hasReplaced
 }
 
-/** What was changed or added during the copy stays. */
-function removeCopied(call: Call, found: readonly Found[]): Promise<void> {
+/** Deletes the source of a move, except for entries that were changed or added during the copy. */
+function removeCopied(call: DavCall, found: readonly Found[]): Promise<void> {
   const { locks, properties } = call.services
   return call.change(async (source) => {
     requireUnlocked(call, source, 'name')
@@ -178,7 +178,7 @@ function requireTarget({ call, overwrites }: Transfer, target: Resource): void {
 }
 
 /** Deletes the destination, unless a file replaces a file: that is one change, so readers always find one of them. */
-async function clear(call: Call, source: Entry, target: Resource): Promise<void> {
+async function clear(call: DavCall, source: Entry, target: Resource): Promise<void> {
   if (!target.entry || (source.item.type === 'file' && target.entry.item.type === 'file')) return
   await remove(target, call.signal)
   call.services.locks.releaseBelow(placeOf(target), { andOwn: false })

@@ -1,5 +1,5 @@
-// The validators of a resource. A file's modification time is none: a restore or a move puts other content with an earlier time
-// under the same URL, and a client that compares dates would keep its outdated copy.
+// The HTTP validators of a resource. A file's modification time alone cannot serve as Last-Modified: a restore or a
+// move can put content with an earlier time at the same URL, and clients would then keep their outdated copy.
 import { contentKey } from '../../folders/map/entries.ts'
 import { etagOf, httpDate, modifiedOf, type Resource, requireEntry } from './resources.ts'
 
@@ -19,7 +19,10 @@ interface Write {
   atMs: number
 }
 
-/** The last write's modification time, if that is later than the date of all other content before it; otherwise a date that is. Pure. */
+/**
+ * Computes Last-Modified from a file's writes, oldest first. It is the last write's modification time, advanced if
+ * necessary to be later than the Last-Modified of all earlier, different content. Pure.
+ */
 export function lastModifiedAfter(writes: readonly Write[]): Date {
   let [dateMs, latestMs, takenMs] = [0, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
   for (const [at, { content, mtimeMs, atMs }] of writes.entries()) {

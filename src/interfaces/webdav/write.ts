@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { Item } from '../../folders/types.ts'
 import type { Ingested } from '../../peer/buckets/folders.ts'
-import type { Call } from './call.ts'
+import type { DavCall } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
 import { Refusal } from './refusal.ts'
 import {
@@ -19,7 +19,7 @@ import { requireRoom } from './space.ts'
 
 const allow = 'OPTIONS, GET, HEAD, PROPFIND, PROPPATCH, COPY, MOVE, DELETE, LOCK, UNLOCK'
 
-export async function put(call: Call): Promise<void> {
+export async function put(call: DavCall): Promise<void> {
   const { served, space } = call.services
   if (call.header('content-range') || call.header('oc-chunked'))
     throw new Refusal(400, 'a PUT must send the whole file')
@@ -34,7 +34,7 @@ export async function put(call: Call): Promise<void> {
   requireRoom(Number(call.header('content-length') ?? call.header('x-expected-entity-length') ?? 0), availableBytes)
   await using content = await served.ingest(before.folder, checkedBody(call, availableBytes), { signal: call.signal })
   const isNew = await call.change(async (resource) => {
-    // The upload may have taken long.
+    // Check again, because conditions and locks may have changed during the upload.
     await requireWritable(call, resource)
     if (resource.folder.options.id !== before.folder.options.id) throw new Refusal(409, 'the folder was replaced')
     await store(call, resource, fileItem(call, resource, content, mtimeMs))
@@ -44,19 +44,19 @@ export async function put(call: Call): Promise<void> {
 }
 
 /** A file that is replaced keeps its permissions. */
-export function fileItem(call: Call, { entry }: Resource, content: Ingested, mtimeMs?: number): Item {
+export function fileItem(call: DavCall, { entry }: Resource, content: Ingested, mtimeMs?: number): Item {
   const { cid, sizeBytes, dagBytes } = content
   const mode = entry?.item.type === 'file' ? entry.item.mode : 0o644
   return { type: 'file', cid, sizeBytes, dagBytes, mode, mtimeMs: mtimeMs ?? Math.round(call.services.clock.nowMs()) }
 }
 
-export async function store(call: Call, resource: Resource, item: Item): Promise<void> {
-  // A file that was deleted on a disk has left its properties behind.
+export async function store(call: DavCall, resource: Resource, item: Item): Promise<void> {
+  // An earlier file at this path leaves its properties behind if it was deleted outside WebDAV.
   if (!resource.entry) await call.services.properties.remove(placeOf(resource))
   await resource.folder.state.put([{ names: resource.names, item }], { signal: call.signal })
 }
 
-async function requireWritable(call: Call, resource: Resource): Promise<void> {
+async function requireWritable(call: DavCall, resource: Resource): Promise<void> {
   if (resource.entry?.item.type === 'folder') throw new Refusal(405, 'this is a directory', { headers: { allow } })
   requireCreatable(resource)
   await requireConditions(call, resource)
@@ -64,7 +64,7 @@ async function requireWritable(call: Call, resource: Resource): Promise<void> {
 }
 
 /** Throws at the end unless the body has the size and checksum that its headers announce. */
-async function* checkedBody(call: Call, availableBytes: number): AsyncGenerator<Uint8Array> {
+async function* checkedBody(call: DavCall, availableBytes: number): AsyncGenerator<Uint8Array> {
   const checksum = checksumOf(call)
   const hash = checksum && createHash(checksum.algorithm)
   let sizeBytes = 0
@@ -81,14 +81,14 @@ async function* checkedBody(call: Call, availableBytes: number): AsyncGenerator<
     throw new Refusal(400, 'the body does not match its checksum')
 }
 
-function checksumOf(call: Call): { algorithm: string; digest: Buffer } | undefined {
+function checksumOf(call: DavCall): { algorithm: string; digest: Buffer } | undefined {
   const md5 = call.header('content-md5')
   if (md5) return { algorithm: 'md5', digest: Buffer.from(md5, 'base64') }
   const [, algorithm, hex = ''] = /^(md5|sha1|sha256):(\S*)/i.exec(call.header('oc-checksum') ?? '') ?? []
   return algorithm ? { algorithm, digest: Buffer.from(hex, 'hex') } : undefined
 }
 
-export async function mkcol(call: Call): Promise<void> {
+export async function mkcol(call: DavCall): Promise<void> {
   for await (const _ of call.body()) throw new Refusal(415, 'MKCOL takes no body')
   const exists = new Refusal(405, 'it exists already', { headers: { allow } })
   if (call.path.length === 0) throw exists
@@ -102,7 +102,7 @@ export async function mkcol(call: Call): Promise<void> {
   call.end(201)
 }
 
-export async function erase(call: Call): Promise<void> {
+export async function erase(call: DavCall): Promise<void> {
   const { locks, properties } = call.services
   await call.change(async (resource) => {
     requireBelowTop(resource)

@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { encode } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
-import { Block } from '../../../src/core/block.ts'
 import { tarOf } from '../../../src/content/files/read/tar.ts'
-import { Room, zipOf } from '../../../src/content/files/read/zip.ts'
+import { ZipMemoryBudget, zipOf } from '../../../src/content/files/read/zip.ts'
+import { Block } from '../../../src/core/block.ts'
 import { blocks, entry, fileIn, folder, kept, leaf } from '../../twins/gateway.ts'
 import { settled } from '../../twins/until.ts'
 
@@ -75,7 +75,7 @@ for (const [format, write] of Object.entries(writers)) {
       reads++
       return blocks.get(cid)
     }
-    const room = new Room(10_000)
+    const room = new ZipMemoryBudget(10_000)
     const archive = write({ get }, huge, room)
     for (let count = 0; count < 5; count++) await archive.next()
     assert.ok((await settled('reading', () => reads)) < 50)

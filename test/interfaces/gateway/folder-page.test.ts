@@ -1,8 +1,8 @@
-// The page of a folder: in an order that people expect, and sent while a huge folder is still being read.
+// Directory listings are sorted naturally, and streamed while a huge directory is still being read.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limits } from '../../../src/core/limits.ts'
 import { folderPage, type PageEntry } from '../../../src/interfaces/gateway/folder-page.ts'
+import { gatewayLimits } from '../../../src/interfaces/gateway/limits.ts'
 
 const common = {
   title: 'photos',
@@ -19,7 +19,7 @@ async function* counted(names: Iterable<string>, count: { read: number }): Async
   }
 }
 
-test('folders come first, then files as people count them', async () => {
+test('directories come first, then files in natural order', async () => {
   const pieces = await Array.fromAsync(
     folderPage({ ...common, entries: counted(['b10', 'b9', 'a', 'z/'], { read: 0 }) }),
   )
@@ -38,6 +38,6 @@ test('the page of a huge folder is sent while the folder is read', async () => {
     largest = Math.max(largest, piece.length)
   }
   assert.equal(sent, names.length)
-  assert.ok(readAtFirst <= limits.folderPageSorted + 1, `${readAtFirst} entries were read before any was sent`)
+  assert.ok(readAtFirst <= gatewayLimits.folderPageSorted + 1, `${readAtFirst} entries were read before any was sent`)
   assert.ok(largest < 100_000)
 })

@@ -1,5 +1,5 @@
-// What strangers may do to a gateway, and cannot: read what a private network has, reach out of a folder, have it read for nobody, or
-// keep it from all others.
+// Untrusted clients of a gateway cannot read a private network's content, escape a directory, cause reads that nobody
+// consumes, or lock out other clients.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -7,15 +7,15 @@ import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
-import { Block, codecs } from '../../../src/core/block.ts'
-import { limits } from '../../../src/core/limits.ts'
 import type { Resolved } from '../../../src/content/files/read/resolve.ts'
 import { tarOf } from '../../../src/content/files/read/tar.ts'
-import { Room, zipOf } from '../../../src/content/files/read/zip.ts'
-import { type Asker, refusalOf } from '../../../src/interfaces/gateway/access.ts'
+import { ZipMemoryBudget, zipOf } from '../../../src/content/files/read/zip.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { type Requester, refusalOf } from '../../../src/interfaces/gateway/access.ts'
 import { dataPage } from '../../../src/interfaces/gateway/data-page.ts'
+import { gatewayLimits } from '../../../src/interfaces/gateway/limits.ts'
 import { rangeOf } from '../../../src/interfaces/http/ranges.ts'
-import { UnderWay } from '../../../src/interfaces/http/request-rate.ts'
+import { ConcurrencyLimiter } from '../../../src/interfaces/http/request-rate.ts'
 import { blocks, entry, fileIn, folder, gatewayAt, leaf, state } from '../../twins/gateway.ts'
 import { settled } from '../../twins/until.ts'
 
@@ -38,10 +38,10 @@ function say(...lines: string[]): Socket {
 
 const statusOf = async (...lines: string[]) => Number((await text(say(...lines, 'Connection: close'))).split(' ')[1])
 
-test('only this machine reads from a private network, and no web site on it', () => {
-  const good: Asker = { address: '127.0.0.1', host: 'localhost:8101', headers: {}, hasToken: false }
+test('a private network serves only this machine, and refuses other web sites', () => {
+  const good: Requester = { address: '127.0.0.1', host: 'localhost:8101', headers: {}, hasToken: false }
   const here = { network: 'private', host: '127.0.0.1' } as const
-  const statusFor = (other: Partial<Asker>, listener: Parameters<typeof refusalOf>[1] = here) =>
+  const statusFor = (other: Partial<Requester>, listener: Parameters<typeof refusalOf>[1] = here) =>
     refusalOf({ ...good, ...other }, listener, 'ipfs')?.status
   assert.equal(statusFor({}), undefined)
   assert.equal(statusFor({ address: '192.168.1.7' }), 403)
@@ -54,13 +54,13 @@ test('only this machine reads from a private network, and no web site on it', ()
   assert.equal(statusFor({ address: '1.2.3.4' }, { network: 'open', host: '0.0.0.0' }), undefined)
 })
 
-test('a listener for others shows nothing by CID, not even to this machine', async () => {
+test('a non-loopback listener serves nothing by CID, not even to this machine', async () => {
   const { port } = new URL(everywhere.address)
   assert.equal((await fetch(`http://127.0.0.1:${port}/ipfs/${secret.cid}`)).status, 403)
   assert.deepEqual([gateway.showsContent, everywhere.showsContent], [true, false], 'whoever starts it is told')
 })
 
-test('a host that somebody else points here gets nothing, whatever the request says', async () => {
+test('a foreign host name is refused, whatever the other headers claim', async () => {
   const line = `GET /ipfs/${secret.cid} HTTP/1.1`
   assert.equal(await statusOf(line, 'Host: 127.0.0.1'), 200)
   assert.equal(await statusOf(line, 'Host: rebound.example'), 403)
@@ -89,7 +89,7 @@ test('no path leads out of a folder or into anything else', async () => {
   assert.equal(await statusOf(`GET /ipfs/${root.cid}//inner///a HTTP/1.1`, 'Host: 127.0.0.1'), 200)
 })
 
-test('any range gives bytes that are there, or all, or none', () => {
+test('any Range header selects existing bytes, the whole file, or nothing', () => {
   const whole = Array.from({ length: 20 }, (_, index) => index)
   const number = fc.oneof(fc.nat(30), fc.constantFrom(2 ** 53 - 1, 1e15, 1e20))
   const end = fc.option(number, { nil: undefined })
@@ -117,25 +117,28 @@ test('any range gives bytes that are there, or all, or none', () => {
     assert.equal(rangeOf(odd, 20), undefined, odd.slice(0, 40))
 })
 
-test('headers are short, and a request that is none is refused', async () => {
-  const tooLong = `X-Long: ${'x'.repeat(limits.gatewayHeaderBytesMax)}`
+test('oversized headers and malformed requests are refused', async () => {
+  const tooLong = `X-Long: ${'x'.repeat(gatewayLimits.headerBytesMax)}`
   assert.equal(await statusOf(`GET /ipfs/${secret.cid} HTTP/1.1`, 'Host: 127.0.0.1', tooLong), 431)
   assert.equal(await statusOf('GET', 'x'), 400)
 })
 
-test('one client has a part of all requests, and this machine all of them', () => {
-  const underWay = new UnderWay({ perClient: limits.gatewayRequestsPerClient, total: limits.gatewayRequestsMax })
+test('a remote client gets a share of the request slots, and loopback may use all', () => {
+  const underWay = new ConcurrencyLimiter({
+    perClient: gatewayLimits.requestsPerClient,
+    total: gatewayLimits.requestsMax,
+  })
   const begun = (address: string, count: number) =>
     Array.from({ length: count }, () => underWay.begin(address)).filter((end) => end !== undefined)
-  const ends = begun('192.0.2.1', limits.gatewayRequestsMax)
-  assert.equal(ends.length, limits.gatewayRequestsPerClient)
-  assert.equal(begun('2001:db8::1', 100).length + begun('2001:db8::ffff', 100).length, limits.gatewayRequestsPerClient)
+  const ends = begun('192.0.2.1', gatewayLimits.requestsMax)
+  assert.equal(ends.length, gatewayLimits.requestsPerClient)
+  assert.equal(begun('2001:db8::1', 100).length + begun('2001:db8::ffff', 100).length, gatewayLimits.requestsPerClient)
   ends[0]!()
   assert.equal(begun('192.0.2.1', 2).length, 1)
-  assert.equal(begun('127.0.0.1', 1_000).length, limits.gatewayRequestsMax - 2 * limits.gatewayRequestsPerClient)
+  assert.equal(begun('127.0.0.1', 1_000).length, gatewayLimits.requestsMax - 2 * gatewayLimits.requestsPerClient)
 })
 
-test('nothing is read ahead of a reader who takes nothing, nor for one who left', async () => {
+test('reading stops when a client stalls or disconnects', async () => {
   const before = state.asked
   const socket = say(`GET /ipfs/${large.cid} HTTP/1.1`, 'Host: 127.0.0.1')
   await once(socket, 'readable')
@@ -149,7 +152,7 @@ test('nothing is read ahead of a reader who takes nothing, nor for one who left'
   assert.equal(state.lent, 0, 'the memory of all blocks is back')
 })
 
-test('an archive of folders without number is sent while it is made', async () => {
+test('an archive of a huge directory tree is streamed', async () => {
   let within = await folder()
   for (let level = 0; level < 40; level++) within = await folder(entry('a', within), entry('b', within))
   const found: Resolved = { cid: within.cid, block: within, type: 'directory', sizeBytes: undefined, way: [] }
@@ -163,12 +166,12 @@ test('an archive of folders without number is sent while it is made', async () =
     break
   }
   // What has a list at its end cannot go on for ever.
-  const room = new Room(100_000)
+  const room = new ZipMemoryBudget(100_000)
   await assert.rejects(Array.fromAsync(zipOf({ get }, found, { name: 'x', atMs: 0, room })), { code: 'ARCHIVES_FULL' })
   assert.doesNotThrow(() => room.take(100_000), 'what it took is free again')
 })
 
-test('the page of data that is nested without sense is not much larger than the data', async () => {
+test('the page for deeply nested data is not much larger than the data', async () => {
   const levels = 500
   const deep = Block.of(
     codecs.dagJson,
@@ -179,7 +182,7 @@ test('the page of data that is nested without sense is not much larger than the 
   assert.match(dataPage({ cid: plain.cid, block: plain }, 'dag-json', undefined), /\n {4}1\n/)
 })
 
-test('a reader gets what was read, though its memory is used again at once', async () => {
+test('a client receives the right bytes although buffers are reused immediately', async () => {
   const { body } = await fetch(`${gateway.address}/ipfs/${large.cid}`)
   let at = 0
   for await (const bytes of body!) {

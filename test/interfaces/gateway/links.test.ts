@@ -1,13 +1,13 @@
-// Links as people without potluck meet them: over a real socket, with content in memory behind it. What they see, what nothing in the
-// content can do, that a password is needed where there is one, and that a link ends when it is told to.
+// Links as visitors see them, over a real socket with in-memory content: pages, isolation of content, passwords, expiry
+// and revocation.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
+import { gatewayLimits, gatewayTimes } from '../../../src/interfaces/gateway/limits.ts'
+import { linkTimes } from '../../../src/peer/links/limits.ts'
 import { Links } from '../../../src/peer/links/links.ts'
 import { until } from '../../twins/until.ts'
 import { endless, openLinks } from './links.ts'
@@ -31,7 +31,7 @@ const browser = { accept: 'text/html,*/*;q=0.8' }
 const visit = (url: string, init: RequestInit = {}) =>
   fetch(url, { redirect: 'manual', ...init, headers: { ...browser, ...(init.headers as Record<string, string>) } })
 
-test('a folder is a page in which names are text, and nothing of the content runs', async () => {
+test('a folder page escapes names, and shared content cannot run scripts', async () => {
   const { url, follows, type } = await links.create('photos')
   assert.deepEqual([follows, type], [true, 'directory'])
   const top = await visit(url)
@@ -56,7 +56,7 @@ test('a folder is a page in which names are text, and nothing of the content run
   assert.match(await (await visit(`${url}/${encodeURIComponent(odd)}`)).text(), /&#60;script&#62;text/)
 })
 
-test('a picture leads to those beside it, and its bytes come by ranges', async () => {
+test('a picture links to its neighbors, and supports range requests', async () => {
   const { url } = await links.create('photos')
   const page = await (await visit(`${url}/three.jpg`)).text()
   assert.match(page, /rel="prev" href="\.\/one\.jpg"/)
@@ -69,7 +69,7 @@ test('a picture leads to those beside it, and its bytes come by ranges', async (
   assert.equal(head.headers.get('content-length'), '13')
 })
 
-test('a thumbnail needs what its picture needs', async () => {
+test('a thumbnail has the same access checks as its picture', async () => {
   const { url } = await links.create('photos', { password: 'sesame' })
   const headers = { authorization: `Basic ${btoa(':sesame')}` }
   const address = `${url}/one.jpg?size=small`
@@ -110,7 +110,7 @@ test('nothing but what a link shows can be read through it', async () => {
   assert.equal((await visit(url, { method: 'DELETE' })).status, 405)
 })
 
-test('a password opens a link for whoever knows it, and cannot be guessed for long', async () => {
+test('the right password opens a link, and guesses are rate-limited', async () => {
   const { url, password } = await links.create('photos', { password: 'pässword' })
   assert.equal(password, true)
   const asks = await visit(`${url}/deep/notes.md`)
@@ -138,20 +138,20 @@ test('a password opens a link for whoever knows it, and cannot be guessed for lo
   })
   assert.equal((await visit(`${url}/one.jpg`, { headers: basic('pässword') })).status, 200)
   assert.equal((await visit(`${url}/one.jpg`, { headers: { accept: '*/*' } })).status, 401)
-  for (let guess = 1; guess < limits.linkGuessesPerClient; guess++) await enter(`guess ${guess}`)
+  for (let guess = 1; guess < gatewayLimits.linkGuessesPerClient; guess++) await enter(`guess ${guess}`)
   assert.equal((await enter('one more')).status, 429)
   assert.equal((await visit(`${url}/one.jpg?raw`, { headers })).status, 200, 'who is in stays in')
-  await clock.advance(times.linkGuessesMs)
+  await clock.advance(gatewayTimes.linkGuessesMs)
   assert.equal((await enter('one more')).status, 403)
 })
 
-test('a link ends when it is told to, for those who have it open too', async () => {
+test('ending a link also cuts off its current visitors', async () => {
   const expiresMs = clock.nowMs() + 60_000
   const slow = await folder({ 'slow.bin': endless })
   const { url } = await links.create(String(slow.cid), { expiresMs })
   const reads = visit(`${url}/slow.bin?raw`)
   await until('it is being read', () => state.waiting === 1)
-  await clock.advance(times.gatewayMs - 1)
+  await clock.advance(gatewayTimes.gatewayMs - 1)
   const { url: second } = await links.create(String(slow.cid))
   const other = visit(`${second}/slow.bin?raw`)
   await until('both are being read', () => state.waiting === 2)
@@ -164,21 +164,21 @@ test('a link ends when it is told to, for those who have it open too', async () 
   assert.equal((await visit(`${url}/`)).status, 404)
 })
 
-test('a link of a name shows what it holds now, or always the same', async () => {
+test('a link to a name either follows the name or stays fixed', async () => {
   const [live, still] = [await links.create('photos'), await links.create('photos', { asItIsNow: true })]
   state.photos = (await folder({ 'new.txt': await leaf('new') })).cid
-  await clock.advance(times.linkFreshMs)
+  await clock.advance(linkTimes.freshMs)
   assert.equal((await visit(`${live.url}/new.txt?raw`)).status, 200)
   assert.equal((await visit(`${still.url}/new.txt?raw`)).status, 404)
   assert.equal((await visit(`${still.url}/one.jpg?raw`)).status, 200)
   state.photos = photos.cid
 })
 
-test('what is linked by what a pin is called stays when the pin goes', async () => {
+test('content linked by the label of a pin stays after the pin is removed', async () => {
   const [called, bare] = [await links.create('notes.txt'), await links.create(String(all.file.cid))]
   assert.deepEqual([called.follows, bare.name], [false, 'notes.txt'])
   state.isUnpinned = true
-  await clock.advance(times.linkFreshMs)
+  await clock.advance(linkTimes.freshMs)
   assert.equal((await visit(`${called.url}/?raw`)).status, 200)
 })
 
@@ -217,7 +217,7 @@ test('a clock that is a year ahead closes a link, and deletes nothing', async ()
   await links.remove(url)
 })
 
-test('a link that is made while others are brought up to date stays', async () => {
+test('a link created during a refresh of other links is kept', async () => {
   await links.create('photos')
   await clock.advance(1)
   const party = await leaf('at eight')
@@ -239,7 +239,7 @@ test('a link that is made while others are brought up to date stays', async () =
   assert.equal(await (await fetch(url)).text(), 'at eight')
 })
 
-test('a link that is ended while it is brought up to date stays ended', async () => {
+test('a link ended during its refresh stays ended', async () => {
   for await (const { url } of links.list()) await links.remove(url)
   const { url } = await links.create('photos')
   await clock.advance(1)
@@ -279,7 +279,7 @@ test('a link that is ended while it is brought up to date stays ended', async ()
   assert.equal((await fetch(url)).status, 404)
 })
 
-test('to end the links of a REF leaves the one alone that is being made', async () => {
+test('ending the links of a REF spares a link that is being created', async () => {
   const film = await leaf('a film')
   const made = Promise.withResolvers<void>()
   let asked = 0

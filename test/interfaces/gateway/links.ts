@@ -1,10 +1,10 @@
 // A gateway that serves links over a real socket, with content in memory behind it.
 import type { CID } from 'multiformats/cid'
 import { seededRandom } from '../../../src/base/random.ts'
-import { Block } from '../../../src/core/block.ts'
-import { parseRef } from '../../../src/core/ref.ts'
 import { defaultProfile as profile } from '../../../src/content/files/unixfs/profiles.ts'
 import { directoryBlock } from '../../../src/content/files/unixfs/unixfs.ts'
+import { Block } from '../../../src/core/block.ts'
+import { parseRef } from '../../../src/core/ref.ts'
 import { type GatewayDeps, openGateway } from '../../../src/interfaces/gateway/server.ts'
 import { Links, type LinksDeps } from '../../../src/peer/links/links.ts'
 import { Operations } from '../../../src/peer/operations/in-flight.ts'

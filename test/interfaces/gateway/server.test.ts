@@ -1,13 +1,13 @@
-// The gateway over a real socket, with content in memory behind it: what readers get in each form, who may read, and that
-// neither a slow answer nor a reader who leaves keeps it at work.
+// The gateway over a real socket with in-memory content: response formats, access control, and cancellation after a
+// timeout or disconnect.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { type IncomingMessage, request } from 'node:http'
 import { after, test } from 'node:test'
 import { encode as encodeCbor } from '@ipld/dag-cbor'
-import { Block } from '../../../src/core/block.ts'
-import { times } from '../../../src/core/times.ts'
 import { importCar } from '../../../src/content/files/read/car.ts'
+import { Block } from '../../../src/core/block.ts'
+import { gatewayTimes } from '../../../src/interfaces/gateway/limits.ts'
 import { clock, entry, fileIn, folder, gatewayAt, kept, leaf, never, state } from '../../twins/gateway.ts'
 import type { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { until } from '../../twins/until.ts'
@@ -27,7 +27,7 @@ after(() => Promise.all([open, closed].map((gateway) => gateway[Symbol.asyncDisp
 const get = (path: string, headers: Record<string, string> = {}, init: RequestInit = {}) =>
   fetch(`${open.address}${path}`, { headers, redirect: 'manual', ...init })
 
-test('a file comes whole, in part, or not again', async () => {
+test('a file supports full, range and conditional requests', async () => {
   const whole = await get(`/ipfs/${root.cid}/poem`)
   assert.deepEqual([whole.status, await whole.text()], [200, 'first second third'])
   assert.equal(whole.headers.get('content-type'), 'text/plain; charset=utf-8')
@@ -45,7 +45,7 @@ test('a file comes whole, in part, or not again', async () => {
   assert.deepEqual([head.status, head.headers.get('content-length')], [200, '18'])
 })
 
-test('a folder is a page in which names do no harm, or its own index', async () => {
+test('a directory is served as a listing with escaped names, or as its index.html', async () => {
   const moved = await get(`/ipfs/${root.cid}?a=b`)
   assert.deepEqual([moved.status, moved.headers.get('location')], [301, `/ipfs/${root.cid}/?a=b`])
   const page = await get(`/ipfs/${root.cid}/`)
@@ -61,7 +61,7 @@ test('a folder is a page in which names do no harm, or its own index', async () 
   assert.equal(index.headers.get('x-content-type-options'), 'nosniff')
 })
 
-test('blocks come as they are, or as a CAR with no more than was asked for', async () => {
+test('blocks are served raw, or as a CAR with only the requested scope', async () => {
   const raw = await get(`/ipfs/${root.cid}/poem?format=raw`)
   assert.deepEqual(Buffer.from(await raw.arrayBuffer()), Buffer.from(file.bytes))
   const inCar = async (query: string) => {
@@ -81,7 +81,7 @@ test('blocks come as they are, or as a CAR with no more than was asked for', asy
   assert.equal((await get(`/ipfs/${file.cid}?format=car&entity-bytes=x`)).status, 400)
 })
 
-test('data that is no file comes as it is, and to people as a page', async () => {
+test('structured data is served unchanged, and as HTML to browsers', async () => {
   const inner = await kept(Block.of(0x71, encodeCbor({ hello: 'world' })))
   const outer = await kept(Block.of(0x0129, Buffer.from(`{"a":{"b":{"/":"${inner.cid}"}},"c":"</script>"}`)))
   const asked: [string, string | undefined, number, string?][] = [
@@ -110,7 +110,7 @@ test('data that is no file comes as it is, and to people as a page', async () =>
   assert.doesNotMatch(text, /<\/script/)
 })
 
-test('a folder comes as one archive that other programs read, and nothing in it leads out', async () => {
+test('a directory is served as a standard archive whose paths cannot escape it', async () => {
   const long = `${'ä'.repeat(120)}.txt`
   const whole = await folder(entry('deep', await folder(entry(long, file))), entry('poem', file))
   const archive = Buffer.from(await (await get(`/ipfs/${whole.cid}?format=tar`)).arrayBuffer())
@@ -129,7 +129,7 @@ test('a folder comes as one archive that other programs read, and nothing in it 
   assert.equal((await get(`/ipfs/${outside.cid}?format=tar`)).status, 422)
 })
 
-test('what cannot be given is refused with a sentence', async () => {
+test('a request that cannot be served gets an error message', async () => {
   const refused: [string, number, Record<string, string>?][] = [
     [`/ipfs/${root.cid}/none`, 404],
     [`/ipfs/${nowhere}`, 404],
@@ -172,7 +172,7 @@ test('a browser is sent to an origin of its own, where pages need no sandbox', a
   assert.equal(await statusOf('/poem', { ...own, origin: `http://${site.cid}.ipfs.localhost:8101` }), 403)
 })
 
-test('in a private network web sites learn nothing, and names want the token', async () => {
+test('a private network refuses other web sites, and requires the token for names', async () => {
   const path = `/ipfs/${file.cid}`
   const visit = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' }
   assert.equal(await statusOf(path, {}), 200)
@@ -191,7 +191,7 @@ test('in a private network web sites learn nothing, and names want the token', a
   assert.match(String(answer.headers.get('cache-control')), /^private/)
 })
 
-test('work ends when the reader leaves, and when it takes too long', async () => {
+test('work stops on a client disconnect and on a timeout', async () => {
   const leaving = new AbortController()
   const left = get(`/ipfs/${never}`, {}, { signal: leaving.signal })
   await until('the content is asked for', () => state.waiting === 1)
@@ -200,6 +200,6 @@ test('work ends when the reader leaves, and when it takes too long', async () =>
   await until('nobody asks for it', () => state.waiting === 0)
   const late = get(`/ipfs/${never}`)
   await until('the content is asked for', () => state.waiting === 1)
-  await clock.advance(times.gatewayMs)
+  await clock.advance(gatewayTimes.gatewayMs)
   assert.equal((await late).status, 504)
 })

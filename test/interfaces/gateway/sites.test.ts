@@ -1,11 +1,11 @@
-// Web sites at hosts of their own: which host stands for which content, and what a site shows in place of what it does not have.
+// Web sites with their own origin: how host names map to content, and how `_redirects` handles missing paths.
 import assert from 'node:assert/strict'
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import { askedOf } from '../../../src/interfaces/gateway/request.ts'
-import { originOf, ownPlace, placeOfUri } from '../../../src/interfaces/gateway/origins.ts'
+import { originOf, subdomainRedirectOf, uriRedirectOf } from '../../../src/interfaces/gateway/origins.ts'
 import { redirected, rulesIn } from '../../../src/interfaces/gateway/redirects.ts'
+import { parseContentRequest } from '../../../src/interfaces/gateway/request.ts'
 import { entry, folder, gatewayAt, leaf } from '../../twins/gateway.ts'
 
 const rules = `# comment
@@ -16,7 +16,7 @@ const rules = `# comment
 /gone/* /gone.html 410\r
 /* /index.html 200`
 
-test('the first rule that fits a path counts, and what a reader writes names no other host', () => {
+test('the first matching rule applies, and a crafted path cannot redirect to another host', () => {
   const expected: [string, number, string][] = [
     ['/home', 301, '/index.html'],
     ['/old/2020/a%20b', 302, '/new/a%20b/2020'],
@@ -53,13 +53,13 @@ test('the first rule that fits a path counts, and what a reader writes names no 
 const cid = 'bafkqabtimvwgy3yk'
 const key = 'k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8'
 
-test('hosts stand for contents, and paths at localhost lead to them', () => {
+test('host names map to content, and paths at localhost redirect to subdomains', () => {
   const links = new Map([['site.example', `/ipfs/${cid}`]])
   assert.equal(originOf('127.0.0.1:8101', links), undefined)
   assert.deepEqual(originOf('Site.Example:80', links), { path: '/ipns/site.example', site: undefined })
   assert.equal(originOf('a--b-example.ipns.localhost', links)?.path, '/ipns/a-b.example')
   const placeOf = (host: string, url: string, protocol: 'http' | 'https' = 'http') =>
-    ownPlace(askedOf(url, '', originOf(host, links))!, { host, url, protocol })
+    subdomainRedirectOf(parseContentRequest(url, '', originOf(host, links))!, { host, url, protocol })
   const expected: [string, string, string | undefined][] = [
     ['localhost:8101', `/ipfs/${cid}/a?b=c`, `http://${cid}.ipfs.localhost:8101/a?b=c`],
     ['localhost:8101', `/ipfs/${cid}?format=raw`, undefined],
@@ -74,8 +74,8 @@ test('hosts stand for contents, and paths at localhost lead to them', () => {
   const long =
     'bafkrgqhhyivzstcz3hhswshfjgy6ertgmnqeleynhwt4dlfsthi4hn7zgh4uvlsb5xncykzapi3ocd4lzogukir6ksdy6wzrnz6ohnv4aglcs'
   assert.throws(() => placeOf('localhost', `/ipfs/${long}`), /limit of 63/)
-  assert.equal(placeOfUri('/ipfs/?uri=ipfs%3A%2F%2Fbafy%2Fa'), '/ipfs/bafy/a')
-  assert.equal(placeOfUri('/ipfs/?uri=https%3A%2F%2Fevil.example'), undefined)
+  assert.equal(uriRedirectOf('/ipfs/?uri=ipfs%3A%2F%2Fbafy%2Fa'), '/ipfs/bafy/a')
+  assert.equal(uriRedirectOf('/ipfs/?uri=https%3A%2F%2Fevil.example'), undefined)
 })
 
 const site = await folder(
@@ -93,7 +93,7 @@ function ask(host: string, path: string, headers: Record<string, string> = {}): 
   })
 }
 
-test('a site says what it shows for paths that it does not have, where it is alone', async () => {
+test('_redirects handles missing paths only for a site with its own origin', async () => {
   for (const host of [`${site.cid}.ipfs.localhost`, 'site.example']) {
     const moved = await ask(host, '/old')
     assert.deepEqual([moved.statusCode, moved.headers.location], [301, '/new.html'])

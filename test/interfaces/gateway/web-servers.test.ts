@@ -1,5 +1,5 @@
-// The web servers that docs/reference/links.md shows, each with exactly what stands there, before a gateway: links come through whole and in
-// part, their passwords work, and nothing else of the gateway can be reached.
+// Runs the reverse proxy configurations of docs/reference/links.md verbatim in front of a gateway. Downloads, ranges
+// and passwords of links must work, and the rest of the gateway must be unreachable.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'

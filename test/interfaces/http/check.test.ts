@@ -1,4 +1,4 @@
-// What the API takes for right is what a whole library for JSON Schema takes for right.
+// The API's argument validator accepts the same values as a full JSON Schema library.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv2020 } from 'ajv/dist/2020.js'
@@ -53,7 +53,7 @@ const { value: values } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }))
 
-test('the same is right as for a whole library', () => {
+test('the validator agrees with a full JSON Schema library', () => {
   const seen = { right: 0, wrong: 0 }
   fc.assert(
     fc.property(schemas, fc.array(values, { maxLength: 10 }), (described, given) => {
@@ -69,7 +69,7 @@ test('the same is right as for a whole library', () => {
   assert.ok(seen.right > 20 && seen.wrong > 20)
 })
 
-test('a fault says where it is', () => {
+test('a validation error names the location of the invalid value', () => {
   const args = schema.object({ paths: schema.list(schema.path()), copies: schema.optional(schema.count()) })
   assert.equal(faultOf(args, { paths: ['/a', 'b'] }), 'paths/1 must match format "absolute-path"')
   assert.equal(faultOf(args, { paths: [], copies: 1.5 }), 'copies must be integer')

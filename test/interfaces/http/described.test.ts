@@ -1,13 +1,13 @@
-// What the API says of itself beside what it does: each operation of a real peer, asked for one JSON document as generated
-// clients do, answers what its description promises and nothing else.
+// Calls each operation of a real peer for a JSON response, as generated clients do, and checks the response against the
+// OpenAPI document.
 import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Ajv2020 } from 'ajv/dist/2020.js'
-import { Home } from '../../../src/peer/home/home.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
+import { Home } from '../../../src/peer/home/home.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'potluck-described-'))
@@ -85,7 +85,7 @@ test('every operation answers as it is described', async () => {
   assert.deepEqual(Object.keys(one as object).includes('error'), true, 'it is pinned no more')
 })
 
-test('what fails has a status and a description', async () => {
+test('a failure has an HTTP status and a description', async () => {
   assert.equal((await ask('ls', { ref: 'nobody/knows/it' })).status, 404)
   assert.equal((await ask('ls', {})).status, 400)
   assert.equal((await ask('name/rm', { name: 'nobody/knows/it' })).status, 404)
@@ -93,7 +93,7 @@ test('what fails has a status and a description', async () => {
   assert.equal((await ask('join', { line: 'nonsense' })).status, 400)
 })
 
-test('operations have ids of their own, and say what a token must allow', () => {
+test('operations have unique IDs and declare their token scope', () => {
   const { paths } = described as { paths: Record<string, { post: Described & { security: [{ token: string[] }] } }> }
   const ids = Object.values(paths).map(({ post }) => post.operationId)
   assert.equal(new Set(ids).size, ids.length)

@@ -62,7 +62,7 @@ test('ranges, validators and caching', async () => {
   assert.equal((await get('notes/empty.txt', { range: 'bytes=0-9' })).status, 200)
 })
 
-test('names are only names, and what could run is sandboxed or plain text', async () => {
+test('file names are inert, and active content is sandboxed or plain text', async () => {
   const name = '<b>ä 50% #?".txt'
   await put('notes', name, 'odd')
   const odd = await get(`notes/${encodeURIComponent(name)}?download=true`)

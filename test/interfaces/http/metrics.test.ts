@@ -1,4 +1,4 @@
-// Figures for Prometheus: in its format, all of them documented, and the alerts and the dashboard ask for no others.
+// Prometheus metrics are well-formed and documented, and the alerts and the dashboard use only existing ones.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ const workers = [{ name: 'scrub "all"', status: '', errors: 3, failuresInARow: 1
 const status: Status = { version: '1.0', home: '/srv/secret', running: true, store, bytesSent: 5, workers }
 const metrics = metricsOf(status, { cpuSeconds: 1.5, memoryBytes: 1e8 })
 
-test('figures are in the format of Prometheus, and what is not known is left out', () => {
+test('metrics use the Prometheus format, and unknown values are omitted', () => {
   const text = metricsText(metrics)
   assert.ok(text.includes('# TYPE potluck_store_blocks gauge\npotluck_store_blocks 7\n'))
   assert.ok(text.includes('# TYPE potluck_sent_bytes_total counter\npotluck_sent_bytes_total 5\n'))
@@ -18,8 +18,8 @@ test('figures are in the format of Prometheus, and what is not known is left out
   assert.doesNotMatch(text, /potluck_members|undefined|NaN|secret/)
 })
 
-test('every figure is documented, and alerts and dashboard use those that there are', async () => {
-  const read = (path: string) => readFile(new URL(`../../docs/${path}`, import.meta.url), 'utf8')
+test('every metric is documented, and alerts and dashboard use only existing ones', async () => {
+  const read = (path: string) => readFile(new URL(`../../../docs/${path}`, import.meta.url), 'utf8')
   const [documented, alerts, dashboard] = await Promise.all(
     ['reference/monitoring.md', 'monitoring/alerts.yaml', 'monitoring/dashboard.json'].map(read),
   )

@@ -1,15 +1,15 @@
-// The way in to the page, and what the page may load: a link that works once, a pass in two halves that are worth nothing alone, files
-// from their folder and nothing beside it, and events that go on where they were.
+// Login and resources of the page: single-use login links, sessions that need both cookie and pass, static files
+// without path traversal, and resumable events.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { after, test } from 'node:test'
 import type { PeerEvent } from '../../../src/api/events.ts'
 import type { Peer } from '../../../src/api/operations.ts'
 import { systemRandom } from '../../../src/base/random.ts'
-import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
+import { httpTimes } from '../../../src/interfaces/http/limits.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
 import { Sessions } from '../../../src/interfaces/http/sessions.ts'
+import { operationLimits, operationTimes } from '../../../src/peer/operations/limits.ts'
 import { PageLinks } from '../../../src/peer/operations/page-links.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
@@ -40,21 +40,21 @@ async function enter(): Promise<{ cookie: string; 'x-potluck-page': string }> {
   return { cookie: String(answer.headers.get('set-cookie')).split(';')[0]!, 'x-potluck-page': pass }
 }
 
-test('a link lets one browser in, once, and not for ever', async () => {
+test('a login link works once, and expires', async () => {
   const key = keyOf(links.link())
   const answer = await post('/session', {}, { key })
   assert.match(String(answer.headers.get('set-cookie')), /; HttpOnly; SameSite=Strict;/)
   assert.equal((await post('/session', {}, { key })).status, 401)
   const late = keyOf(links.link())
-  await clock.advance(times.pageLinkMs)
+  await clock.advance(operationTimes.pageLinkMs)
   assert.equal((await post('/session', {}, { key: late })).status, 401)
   const first = keyOf(links.link())
-  for (let made = 0; made < limits.pageLinksMax; made++) links.link()
+  for (let made = 0; made < operationLimits.pageLinksMax; made++) links.link()
   assert.equal((await post('/session', {}, { key: first })).status, 401)
   for (const body of [{}, { key: 1 }, { key: '' }]) assert.equal((await post('/session', {}, body)).status, 401)
 })
 
-test('cookie and pass are worth nothing alone, nor to another site', async () => {
+test('cookie and pass work only together, and not from another site', async () => {
   const [one, other] = [await enter(), await enter()]
   const status = async (headers: Record<string, string>) => (await post('/api/v1/machines', headers)).status
   assert.equal(await status(one), 200)
@@ -65,16 +65,16 @@ test('cookie and pass are worth nothing alone, nor to another site', async () =>
   assert.equal(await status({ ...one, origin: 'http://127.0.0.1:3000' }), 401)
 })
 
-test('a session outlives the peer, and ends', async () => {
+test('a session survives a restart of the peer, and expires', async () => {
   const headers = await enter()
   const again = new Sessions(secret, clock)
   assert.equal(again.admits({ headers, query: {} }), true)
   assert.equal(new Sessions(new Uint8Array(32), clock).admits({ headers, query: {} }), false)
-  await clock.advance(times.pageSessionMs)
+  await clock.advance(httpTimes.pageSessionMs)
   assert.equal(again.admits({ headers, query: {} }), false)
 })
 
-test('the page loads from here alone, is small, and runs no script of others', async () => {
+test('the page is small, and loads resources and scripts only from its own origin', async () => {
   const answer = await fetch(server.address)
   const text = await answer.text()
   const policy = String(answer.headers.get('content-security-policy'))
@@ -106,7 +106,7 @@ test('nothing beside the files of the page is served', async () => {
   assert.equal((await fetch(`${server.address}/api/v1/events`)).status, 401)
 })
 
-test('events go on after the last one that came', async () => {
+test('events resume after the last one received', async () => {
   const { cookie, 'x-potluck-page': pass } = await enter()
   const address = `${server.address}/api/v1/events?pass=${pass}&since=x.1`
   const first = await fetch(address, { headers: { cookie } })

@@ -1,5 +1,6 @@
-// The index of a hub over a real socket, with a scripted peer behind it: what the specification says of answers, filters and
-// headers, who may ask, and what strangers cannot make it do.
+// A hub's routing index over a real socket, with a scripted peer: responses, filters and headers as specified, access
+// control, and limits.
+
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { connect } from 'node:net'
@@ -13,9 +14,11 @@ import { formatIpnsName } from '../../../src/core/ipns-name.ts'
 import type { IpnsRecord } from '../../../src/core/ipns-record.ts'
 import { limits } from '../../../src/core/limits.ts'
 import type { PeerId, Provider } from '../../../src/core/peer.ts'
+import { httpLimits } from '../../../src/interfaces/http/limits.ts'
 import { RequestRate, shareConnections } from '../../../src/interfaces/http/request-rate.ts'
 import { filtered, filtersOf, type PeerRecord } from '../../../src/interfaces/http/routing-filters.ts'
 import { openRoutingServer, type RoutingServer } from '../../../src/interfaces/http/routing-server.ts'
+import { Proxies } from '../../../src/network/p2p/proxies.ts'
 import type { RoutingIndex } from '../../../src/peer/operations/routing-index.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { newPeerId } from '../../twins/dht.ts'
@@ -65,7 +68,10 @@ const index: RoutingIndex = {
   servedAt: () => {},
 }
 
-const server: RoutingServer = await openRoutingServer({ index, clock: systemClock }, { host: '127.0.0.1', port: 0 })
+const server: RoutingServer = await openRoutingServer(
+  { index, clock: systemClock },
+  { host: '127.0.0.1', port: 0, proxies: new Proxies([]) },
+)
 after(() => server[Symbol.asyncDispose]())
 
 const get = (path: string, headers: Record<string, string> = {}, init: RequestInit = {}) =>
@@ -80,7 +86,7 @@ const peerRecord = (peer: PeerId, addresses: string[], protocols: string[] = [])
   Protocols: protocols,
 })
 
-test('providers are told as one document, or as lines to who asks for them', async () => {
+test('providers are returned as JSON, or as NDJSON on request', async () => {
   const expected = [
     peerRecord(first, []),
     peerRecord(first, providers[1]!.addresses, ['transport-bitswap']),
@@ -105,7 +111,7 @@ test('providers are told as one document, or as lines to who asks for them', asy
   assert.deepEqual(state.asked, { hubs: false }, 'a hub does not ask others on behalf of anybody')
 })
 
-test('nothing found is an answer, and is kept for a short time only', async () => {
+test('an empty result is a success with a short cache lifetime', async () => {
   const document = await get(`providers/${absent}`)
   assert.deepEqual([document.status, await document.json()], [200, { Providers: [] }])
   assert.match(String(document.headers.get('cache-control')), /max-age=15,/)
@@ -135,13 +141,13 @@ test('filters choose peers and addresses', async () => {
   assert.deepEqual(filtered(whole, filtersOf({ 'filter-protocols': 'a', 'filter-addrs': ['ip4', '!ip6'] })!), whole)
 })
 
-test('a peer is found by its id in any spelling', async () => {
+test('a peer is found by any encoding of its ID', async () => {
   const expected = { Peers: [peerRecord(first, ['/ip4/10.0.0.1/tcp/1'], ['transport-bitswap'])] }
   assert.deepEqual(await (await get(`peers/${first}`)).json(), expected)
   assert.deepEqual(await (await get(`peers/${formatIpnsName(first)}`)).json(), expected)
 })
 
-test('an IPNS record is told and taken as it was signed', async () => {
+test('an IPNS record is served and accepted exactly as signed', async () => {
   const name = formatIpnsName(first)
   const told = await get(`ipns/${name}`, ipns)
   assert.equal(told.headers.get('content-type'), 'application/vnd.ipfs.ipns-record')
@@ -161,7 +167,7 @@ test('an IPNS record is told and taken as it was signed', async () => {
   assert.equal((await put(new Uint8Array(limits.ipnsRecordBytesMax + 1))).status, 413)
 })
 
-test('bad questions have answers of their own', async () => {
+test('invalid requests get specific error statuses', async () => {
   for (const path of ['providers/nothing', `providers/${'b'.repeat(1_000)}`, 'providers/%00', 'peers/nothing'])
     assert.equal((await get(path)).status, 422, path)
   assert.equal((await get('nothing')).status, 400)
@@ -170,11 +176,11 @@ test('bad questions have answers of their own', async () => {
     assert.equal((await get(`providers/${present}`, {}, { method })).status, 501, method)
   const failed = await get(`providers/${broken}`)
   assert.equal(failed.status, 500)
-  const long = await get(`providers/${present}`, { 'x-long': 'x'.repeat(2 * limits.routingHeaderBytesMax) })
+  const long = await get(`providers/${present}`, { 'x-long': 'x'.repeat(2 * httpLimits.routingHeaderBytesMax) })
   assert.equal(long.status, 431)
 })
 
-test('in the open network web pages may ask; in a private one nobody without a token, and no web page', async () => {
+test('the open network allows web pages; a private one refuses them and requires a token', async () => {
   const open = await get(`providers/${present}`, { origin: 'https://page.example' })
   assert.equal(open.headers.get('access-control-allow-origin'), '*')
   assert.equal((await get(`providers/${present}`, {}, { method: 'OPTIONS' })).status, 204)
@@ -192,10 +198,10 @@ test('in the open network web pages may ask; in a private one nobody without a t
 })
 
 test('a caller that goes away stops its search, and too many searches at a time are refused', async () => {
-  const controllers = Array.from({ length: limits.routingSearchesMax }, () => new AbortController())
+  const controllers = Array.from({ length: httpLimits.routingSearchesMax }, () => new AbortController())
   const streams = await Promise.all(controllers.map(({ signal }) => get(`providers/${endless}`, lines, { signal })))
   assert.ok(streams.every(({ status }) => status === 200))
-  assert.equal(state.running, limits.routingSearchesMax)
+  assert.equal(state.running, httpLimits.routingSearchesMax)
   const refused = await get(`providers/${present}`)
   assert.deepEqual([refused.status, Number(refused.headers.get('retry-after')) > 0], [429, true])
   for (const controller of controllers) controller.abort()
@@ -203,7 +209,7 @@ test('a caller that goes away stops its search, and too many searches at a time 
   assert.equal((await get(`providers/${present}`)).status, 200)
 })
 
-test('bytes that are no HTTP end the connection and nothing else', async () => {
+test('invalid HTTP closes only its own connection', async () => {
   for (const noise of ['GET', '\0\0\0\0\r\n\r\n', 'SSH-2.0-x\r\n', 'GET / HTTP/1.1\r\nHost: a\r\nHost b\r\n\r\n']) {
     const socket = connect(server.port, '127.0.0.1')
     socket.on('error', () => {}).resume()
@@ -213,7 +219,7 @@ test('bytes that are no HTTP end the connection and nothing else', async () => {
   assert.equal((await get(`peers/${first}`)).status, 200)
 })
 
-test('each address has so many questions, and gets more with time; an IPv6 network counts as one', async () => {
+test('each address has a request allowance that refills; an IPv6 network counts as one', async () => {
   const clock = new VirtualClock()
   const rate = new RequestRate(clock)
   const burst = (address: string) => {
@@ -221,14 +227,14 @@ test('each address has so many questions, and gets more with time; an IPv6 netwo
     while (count < 1_000 && rate.waitMs(address) === 0) count++
     return count
   }
-  assert.equal(burst('203.0.113.1'), limits.routingBurst)
+  assert.equal(burst('203.0.113.1'), httpLimits.routingBurst)
   assert.ok(rate.waitMs('203.0.113.1') > 0)
-  assert.equal(burst('203.0.113.2'), limits.routingBurst)
+  assert.equal(burst('203.0.113.2'), httpLimits.routingBurst)
   await clock.advance(1_000)
-  assert.equal(burst('203.0.113.1'), limits.routingPerSecond)
-  assert.equal(burst('2001:db8:1:2:3:4:5:6'), limits.routingBurst)
+  assert.equal(burst('203.0.113.1'), httpLimits.routingPerSecond)
+  assert.equal(burst('2001:db8:1:2:3:4:5:6'), httpLimits.routingBurst)
   assert.equal(burst('2001:db8:1:2::7'), 0)
-  assert.equal(burst('2001:db8:1:3::7'), limits.routingBurst)
+  assert.equal(burst('2001:db8:1:3::7'), httpLimits.routingBurst)
   assert.equal(burst('127.0.0.1'), 1_000, 'a proxy on this machine stands for everybody')
 })
 
@@ -243,9 +249,25 @@ test('one client cannot have all connections, and gets new ones when its old one
   }
   const many = (from: (at: number) => string) => Array.from({ length: 200 }, (_, at) => open(from(at)))
   const kept = many((at) => `2001:db8:1:2::${at + 1}`).filter(({ dropped }) => !dropped)
-  assert.equal(kept.length, limits.routingConnectionsPerClient)
+  assert.equal(kept.length, httpLimits.routingConnectionsPerClient)
   assert.equal(open('203.0.113.1').dropped, false)
   assert.equal(many(() => '127.0.0.1').filter(({ dropped }) => dropped).length, 0, 'a proxy stands for everybody')
   for (const { close } of kept) close()
   assert.equal(open('2001:db8:1:2::1').dropped, false)
 })
+
+for (const isConfigured of [true, false])
+  test(`clients of a proxy that is ${isConfigured ? 'configured have a limit each' : 'unknown share one limit'}`, async () => {
+    state.tokens = undefined
+    const options = { host: '127.0.0.1', port: 0, proxies: new Proxies(isConfigured ? ['127.0.0.1'] : []) }
+    await using proxied = await openRoutingServer({ index, clock: { ...systemClock, monotonicMs: () => 0 } }, options)
+    const statusFor = async (client) => {
+      const response = await fetch(`${proxied.address}/routing/v1/peers/${first}`, {
+        headers: { 'x-forwarded-for': client },
+      })
+      await response.bytes()
+      return response.status
+    }
+    for (let count = 0; count < httpLimits.routingBurst; count++) assert.equal(await statusFor('127.0.0.9'), 200)
+    assert.deepEqual([await statusFor('127.0.0.9'), await statusFor('203.0.113.9')], [429, isConfigured ? 200 : 429])
+  })

@@ -1,5 +1,5 @@
-// The API over a real socket, with a scripted peer behind it: who may call it, how results and errors travel, and that the
-// client gives exactly what a peer in the same process would give.
+// The API over a real socket, with a scripted peer: access control, and the transport of results and errors. The client
+// must return exactly what an in-process peer would.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:http'
@@ -7,8 +7,8 @@ import { connect, createServer } from 'node:net'
 import { after, test } from 'node:test'
 import type { Peer } from '../../../src/api/operations.ts'
 import { codeOf } from '../../../src/base/errors.ts'
-import { NodeError } from '../../../src/peer/home/errors.ts'
 import { openApiServer } from '../../../src/interfaces/http/server.ts'
+import { NodeError } from '../../../src/peer/home/errors.ts'
 import { remotePeer } from '../../../src/peer/http-client/remote-peer.ts'
 
 const seen: { signal?: AbortSignal | undefined; options?: unknown } = {}
@@ -82,12 +82,12 @@ test('without the token nothing is answered but /health', async () => {
     assert.equal((await call('/api/v1/ls', { ...json, authorization }, '{"ref":"x"}')).status, 401)
 })
 
-test('only the peer of the token counts as the running one', async () => {
+test('only the peer that owns the token counts as running', async () => {
   assert.equal(await remote.answers(), true)
   assert.equal(await remotePeer({ address: server.address, token: 'of another', pid: 0 }).answers(), false)
 })
 
-test('waiting for whoever holds the port of the API ends with the signal', async () => {
+test('the signal aborts waiting for the process on the API port', async () => {
   const controller = new AbortController()
   const silent = createServer((socket) => {
     socket.resume().on('error', () => {})
@@ -107,8 +107,8 @@ test('another host name or another origin is refused, even with the token', asyn
   assert.equal((await call('/api/v1/ls', { ...json, host: 'localhost:1' }, '{"ref":"x"}')).status, 200)
 })
 
-// Who listens on all addresses answers at 127.0.0.2 too, who listens on 127.0.0.1 does not.
-test('published it answers on other addresses too, with the same guard', {
+// A server bound to all addresses also answers at 127.0.0.2; one bound to 127.0.0.1 does not.
+test('a published API answers on other addresses too, with the same access checks', {
   skip: process.platform !== 'linux' && 'only on Linux all of 127.0.0.0/8 is this machine',
 }, async () => {
   const options = { host: '127.0.0.1', port: 0, token, version: '1' }
@@ -137,7 +137,7 @@ test('wrong arguments are named, not dropped', async () => {
   assert.equal((await call('/api/v1/ls', json, `{"ref":"${'x'.repeat(2 << 20)}"}`)).status, 400)
 })
 
-test('what must be a stream, a flag or a path from the root is nothing else', async () => {
+test('arguments that must be a stream, a boolean or an absolute path are validated', async () => {
   const octets = { ...json, 'content-type': 'application/octet-stream' }
   for (const [path, headers, body] of [
     ['add', { authorization: `Bearer ${token}` }, ''],
@@ -153,7 +153,7 @@ test('what must be a stream, a flag or a path from the root is nothing else', as
     assert.match((await call(`/api/v1/${path}`, headers, body)).text, /REQUEST_INVALID/, path)
 })
 
-test('whoever sends what is refused is not kept sending', { timeout: 20_000 }, async () => {
+test('a client whose upload is refused does not hang', { timeout: 20_000 }, async () => {
   const { port } = new URL(server.address)
   const socket = connect(Number(port), '127.0.0.1')
   const head = `POST /api/v1/import HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer ${token}\r\n`
@@ -178,7 +178,7 @@ test('results arrive one by one, with progress between them', async () => {
   assert.equal((seen.options as { hidden: boolean }).hidden, true)
 })
 
-test('a stream goes up and is read as it comes', async () => {
+test('an uploaded stream is read as it arrives', async () => {
   async function* body() {
     for (let index = 0; index < 50; index++) yield new Uint8Array(100_000)
   }
@@ -187,8 +187,8 @@ test('a stream goes up and is read as it comes', async () => {
   assert.equal((seen.options as { pin: boolean }).pin, false)
 })
 
-test('how a pin is kept travels with a path, a stream and a REF', async () => {
-  const wish = { copies: 3, wait: 2, expiresMs: 1_900_000_000_000 }
+test('pin options are passed along with a path, a stream and a REF', async () => {
+  const pinRequest = { copies: 3, wait: 2, expiresMs: 1_900_000_000_000 }
   const given = () => {
     const { copies, wait, expiresMs, offload } = seen.options as Record<string, unknown>
     return { copies, wait, expiresMs, offload }
@@ -196,12 +196,12 @@ test('how a pin is kept travels with a path, a stream and a REF', async () => {
   async function* body() {
     yield new Uint8Array(1)
   }
-  await remote.add('/some/path', { ...wish, offload: true })
-  assert.deepEqual(given(), { ...wish, offload: true })
-  await remote.add(body(), { ...wish, offload: true })
-  assert.deepEqual(given(), { ...wish, offload: true })
-  await remote.pinAdd('x', wish)
-  assert.deepEqual(given(), { ...wish, offload: undefined })
+  await remote.add('/some/path', { ...pinRequest, offload: true })
+  assert.deepEqual(given(), { ...pinRequest, offload: true })
+  await remote.add(body(), { ...pinRequest, offload: true })
+  assert.deepEqual(given(), { ...pinRequest, offload: true })
+  await remote.pinAdd('x', pinRequest)
+  assert.deepEqual(given(), { ...pinRequest, offload: undefined })
   assert.equal((seen.options as { ref: string }).ref, 'x')
   const octets = { ...json, 'content-type': 'application/octet-stream' }
   assert.match((await call('/api/v1/add?copies=3x', octets, 'content')).text, /copies must be integer/)
@@ -215,7 +215,7 @@ test('a status is of this peer, of one pin, or a preview', async () => {
   assert.deepEqual(await remote.status({ preview: 'leave' }), { preview: 'leave' })
 })
 
-test('a stream that breaks on the way up fails with its own reason', async () => {
+test('an upload stream that breaks fails with its own error', async () => {
   async function* body() {
     yield new Uint8Array(10)
     throw new Error('the pipe broke')
@@ -223,7 +223,7 @@ test('a stream that breaks on the way up fails with its own reason', async () =>
   await assert.rejects(remote.add(body()), /the pipe broke|broke off/)
 })
 
-test('content comes down whole; a failure in the middle is an error, never a short file', async () => {
+test('a download is complete or fails, and is never silently truncated', async () => {
   let size = 0
   for await (const bytes of remote.cat('whole')) size += bytes.byteLength
   assert.equal(size, 200_000)
@@ -234,7 +234,7 @@ test('content comes down whole; a failure in the middle is an error, never a sho
   await assert.rejects(plain.arrayBuffer())
 })
 
-test('errors keep their exit code; a bug is said to be one', async () => {
+test('errors keep their exit code, and a bug is reported as a bug', async () => {
   await assert.rejects(remote.verify(), (error: { shown?: { code: string; exit: number } }) => {
     assert.equal(error.shown?.code, 'INTERNAL')
     return true
@@ -251,7 +251,7 @@ test('a caller that goes away ends the work', async () => {
   assert.equal(seen.signal?.aborted, true)
 })
 
-test('a peer that is not there is NO_PEER', async () => {
+test('an unreachable peer gives NO_PEER', async () => {
   const gone = remotePeer({ address: 'http://127.0.0.1:1', token, pid: 0 })
   assert.equal(await gone.answers(), false)
   await assert.rejects(gone.gc(), { code: 'NO_PEER' })
@@ -266,7 +266,7 @@ test('the API describes itself', async () => {
   assert.match(JSON.stringify(document.paths['/api/v1/pin/add']), /"copies":{"type":"integer","minimum":1,"maximum":16/)
 })
 
-test('a peer that is killed while it answers is said to have broken off', async () => {
+test('a peer killed during a response is reported as a broken connection', async () => {
   const begun = 'HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\n{"pro\r\n'
   const killed = createServer((socket) => {
     socket.once('data', () => socket.write(begun, () => setImmediate(() => socket.destroy())))

@@ -10,7 +10,7 @@ import { serve, token } from './client.ts'
 
 const noLibrary =
   !existsSync(new URL('./node_modules/kubo-rpc-client', import.meta.url)) &&
-  "kubo-rpc-client is not installed: run 'npm ci --prefix test/kubo'"
+  "kubo-rpc-client is not installed: run 'npm ci --prefix test/interfaces/kubo'"
 
 const cluster = await clusterOf([{ copies: 2, 'pins.origins': true }, { copies: 2 }])
 const [a, b] = cluster

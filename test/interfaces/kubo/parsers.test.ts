@@ -1,4 +1,4 @@
-// Seeded fuzzing of what reads requests: any input gives a result or REQUEST_INVALID, and valid input arrives unchanged.
+// Seeded fuzzing of the request parsers: any input gives a result or REQUEST_INVALID, and valid input is preserved.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

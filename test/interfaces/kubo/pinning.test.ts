@@ -26,7 +26,7 @@ const isStored = ({ peer }, id) => peer.rpc.deps.store.table('pin-requests').get
 async function remove(id, client = api, machine = a) {
   assert.equal((await client.pins('DELETE', `/${id}`)).http, 202)
   assert.equal((await client.pins('GET', `/${id}`)).http, 404)
-  await eventually('its wish has ended', () => !isStored(machine, id))
+  await eventually('its pin request has ended', () => !isStored(machine, id))
 }
 
 test("removing a request ends neither another request nor the user's pin", async () => {
@@ -146,6 +146,6 @@ test('a request resumes after a restart, and is not pinned while a copy is missi
   await b.stop()
   const lonely = await ask({ cid: await api.add('one copy', 'pin=false') })
   const look = () => api.pins('GET', `/${lonely}`)
-  await eventually('its wish is written', async () => /of 2 copies/.test((await look()).info.status_details))
+  await eventually('its pin request is written', async () => /of 2 copies/.test((await look()).info.status_details))
   assert.equal((await look()).status, 'pinning')
 })

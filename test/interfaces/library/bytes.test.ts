@@ -1,4 +1,4 @@
-// What enters the library is checked, and what leaves it belongs to the caller.
+// The library validates the content that it is given, and shares no buffers with its caller.
 import assert from 'node:assert/strict'
 import { createReadStream, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -10,15 +10,19 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { libraryOperations } from '../../../src/api/library.ts'
-import { named } from '../../../src/api/operation.ts'
+import { listOperations } from '../../../src/api/operation.ts'
 import { mayBeOmitted } from '../../../src/api/schema.ts'
-import { errorCodes, NodeError } from '../../../src/peer/home/errors.ts'
 import { createPeer, describeError, PotluckError } from '../../../src/index.ts'
 import { Autostart } from '../../../src/peer/autostart/autostart.ts'
+import { errorCodes, NodeError } from '../../../src/peer/home/errors.ts'
 import { until } from '../../twins/until.ts'
 import { rawBlock, storeOf } from './peers.ts'
 
-const methods = named(libraryOperations).map(({ name, operation }) => ({ ...operation, name, title: name.join('.') }))
+const methods = listOperations(libraryOperations).map(({ name, operation }) => ({
+  ...operation,
+  name,
+  title: name.join('.'),
+}))
 const block = rawBlock('a block')
 const large = 'x'.repeat(1_100_000)
 

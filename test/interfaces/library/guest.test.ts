@@ -8,9 +8,9 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { mock, test } from 'node:test'
 import { promisify } from 'node:util'
+import { withoutCommitTraces } from '../../../src/content/store/commit-traces.ts'
 import { createPeer, describeError, serveS3, serveWebdav } from '../../../src/index.ts'
 import { partsOf } from '../../../src/interfaces/library/open.ts'
-import { withoutCommitTraces } from '../../../src/content/store/commit-traces.ts'
 import { until } from '../../twins/until.ts'
 import { temporary } from './peers.ts'
 
@@ -23,7 +23,7 @@ function scratch(t) {
   return directory
 }
 
-test('a temporary peer stays on loopback, shows no wiring, and takes its home with it', async () => {
+test('a temporary peer stays on loopback, exposes no internals, and deletes its home directory', async () => {
   await assert.rejects(temporary({ home: 'photos' }), { code: 'CONFIG_INVALID' })
   await assert.rejects(temporary({ signal: AbortSignal.abort() }), { code: 'ABORTED', name: 'AbortError' })
   for (const wrong of [null, 1, 'photos', { temporary: 'false' }, { home: 1 }, { temporary: true, log: 'debug' }])

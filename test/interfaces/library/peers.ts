@@ -1,4 +1,4 @@
-// Temporary peers as an application has them, and shorthands for their tests.
+// Creates temporary peers through the public library, and has helpers for their tests.
 import { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { createPeer } from '../../../src/index.ts'

@@ -1,5 +1,5 @@
-// The words that the IPFS blockstore suite takes from its own toolchain, `aegir/chai`, which is far too large to install for
-// a few assertions: chai, with promises, and with `true`, `false` and `ok` as calls.
+// Replaces `aegir/chai`, which the IPFS blockstore suite imports and which is far too large to install for a few
+// assertions. It is chai with promise support, and with `true`, `false` and `ok` as calls.
 import * as chai from 'chai'
 import chaiAsPromised from 'chai-as-promised'
 

@@ -79,7 +79,7 @@ describe('a mounted folder', { skip: noFuse }, () => {
       await assert.rejects(here(script), /Read-only file system/)
   })
 
-  test('an edit beside a write through another machine, or through this one, is a conflict', async () => {
+  test('an edit concurrent with a write through another machine, or through this one, is a conflict', async () => {
     for (const [name, other] of Object.entries({ both: nas, mine: laptop })) {
       await here(`printf base >${name}`)
       await settle(cluster)
@@ -136,7 +136,7 @@ describe('a mounted folder', { skip: noFuse }, () => {
     for (const [script, error] of refusals) await assert.rejects(here(script), error)
   })
 
-  test('a git repository is sound here and on the other disk', { skip: without('git') }, async () => {
+  test('a git repository is intact here and on the other disk', { skip: without('git') }, async () => {
     const commit = 'git add .; git -c user.name=t -c user.email=t@example.com commit -qm change'
     await here(
       `git init -q a; cd a; seq 999 >f; ${commit}; git clone -q . ../b; cd ../b; seq 9 >f; ${commit}; git gc -q`,
@@ -146,7 +146,7 @@ describe('a mounted folder', { skip: noFuse }, () => {
       assert.equal(await run('cd b; git fsck --strict; git rev-list --count HEAD'), '2\n')
   })
 
-  test('so is an SQLite database', { skip: without('sqlite3') }, async () => {
+  test('an SQLite database is intact here and on the other disk', { skip: without('sqlite3') }, async () => {
     for (const mode of ['delete', 'wal']) {
       const insert = 'insert into t select randomblob(900) from generate_series(1, 500);'
       await here(`sqlite3 ${mode}.db 'pragma journal_mode=${mode}; create table t(x); ${insert.repeat(4)} vacuum'`)

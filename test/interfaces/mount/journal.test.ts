@@ -31,7 +31,7 @@ withFile('a file that is still open is not shared half written', async (world, {
   assert.deepEqual([await committer.flush(), world.shared], [{ paths: 1, open: 1, why: undefined }, { f: 'first' }])
 })
 
-withFile('an edit that needs a sleeping machine waits alone, and keeps the former name', async (world, { names }) => {
+withFile('an edit that needs a sleeping machine delays no other, and keeps its old name', async (world, { names }) => {
   world.isOffline = true
   await world.write('f', '!', { offset: 5 })
   await names.rename('f', 'g')
@@ -71,7 +71,7 @@ withFile('a full disk refuses writes, and still deletes', async (world, { stagin
   assert.deepEqual(world.shared, {})
 })
 
-withFile('a damaged record costs no other, and its bytes are set aside', async (world) => {
+withFile('a damaged record affects no other, and its bytes are set aside', async (world) => {
   await world.write('rots', 'precious', { syncs: true })
   await world.write('sound', 'kept', { syncs: true })
   const journal = join(world.directory, 'journal')

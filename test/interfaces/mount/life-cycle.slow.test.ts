@@ -184,7 +184,7 @@ test('what is saved in the bare mount point replaces nothing, and is shared or r
   assert.match((await world.peer.run('doctor')).stdout, /have no copy/)
 })
 
-test('ignored files are named by risk, and outlive the mount and the folder', how, async (t) => {
+test('ignored files are listed in the risk report, and outlive the mount and the folder', how, async (t) => {
   const { ok, path, peer, shared } = await mounted(t)
   await writeFile(`${path}/.potluckignore`, '.env\n')
   await writeFile(`${path}/.env`, 'secret')
@@ -201,7 +201,7 @@ test('ignored files are named by risk, and outlive the mount and the folder', ho
   assert.equal((await ok('mount')).localIn, localIn)
 })
 
-test('a mount follows its folder through a merge and into privacy', how, async (t) => {
+test('a mount follows its folder through a merge and a conversion to private', how, async (t) => {
   const { ok, path, peer, synced } = await mounted(t)
   await writeFile(`${path}/a`, 'a')
   await ok('folder', 'create', 'g')
@@ -215,7 +215,7 @@ test('a mount follows its folder through a merge and into privacy', how, async (
 })
 
 for (const kind of ['plain', 'private'])
-  test(`changes for a removed ${kind} folder are kept, and never reach its namesake`, how, async (t) => {
+  test(`changes for a removed ${kind} folder are kept, and never reach one of the same name`, how, async (t) => {
     const flags = kind === 'private' ? ['--private'] : []
     const { ok, path, other, synced, becomes } = await mounted(t, { names: ['anna', 'ben'], flags })
     await ok('wait')

@@ -115,7 +115,7 @@ test('a read waits for a slow disk, and fails if the disk hangs', async (t) => {
   await world.call(folders.select(world.laptop.program.folder.options.name, { only: ['note'] }))
   await world.time.run(5_000)
   const { readable } = world.laptop.program.store
-  const [disk, letGo, failures] = [Promise.withResolvers(), t.mock.fn(), []]
+  const [disk, release, failures] = [Promise.withResolvers(), t.mock.fn(), []]
   const get = t.mock.method(readable, 'get', () => disk.promise)
   world.read('note').catch(({ code }) => failures.push(code))
   await world.time.run(45_000)
@@ -123,9 +123,9 @@ test('a read waits for a slow disk, and fails if the disk hangs', async (t) => {
   await world.time.run(20_000)
   assert.deepEqual(failures, ['TIMED_OUT'])
   get.mock.restore()
-  disk.resolve({ memory: { letGo } })
+  disk.resolve({ memory: { release } })
   await world.call(world.read('note'))
-  assert.equal(letGo.mock.callCount(), 1, 'the memory of a late block is released')
+  assert.equal(release.mock.callCount(), 1, 'the memory of a late block is released')
 })
 
 test('selected files are reported while missing, followed, and released', async () => {

@@ -16,23 +16,58 @@ const withFile = (name, work) =>
 const flush = (world) => world.fs.committer.flush()
 const fragmentsOf = (texts) => Object.entries(texts).flatMap(([name, text]) => (/incomplete/.test(name) ? text : []))
 
-withFile('an ignored file stays readable here across restarts, and is shared when its rule goes', async (world) => {
-  await world.write('.env', 'secret')
-  await world.write('.potluckignore', '.env')
-  await world.fs.names.make('.Trash-1000', { type: 'folder', mode: 0o700 })
-  await world.fs.names.rename('f', '.Trash-1000/f')
-  assert.deepEqual(await flush(world), { paths: 0, open: 0, why: undefined, local: { stranded: [] } })
-  assert.deepEqual(world.shared, { '.potluckignore': '.env' })
-  assert.equal(readFileSync(join(world.directory, 'local/.Trash-1000/f'), 'utf8'), 'first')
-  world.rules = ['.env']
-  await world.start()
-  await world.write('.env', '!', { offset: 6 })
+withFile(
+  'an ignored file stays readable here across restarts, and is shared when its rule is removed',
+  async (world) => {
+    await world.write('.env', 'secret')
+    await world.write('.potluckignore', '.env')
+    await world.fs.names.make('.Trash-1000', { type: 'folder', mode: 0o700 })
+    await world.fs.names.rename('f', '.Trash-1000/f')
+    assert.deepEqual(await flush(world), { paths: 0, open: 0, why: undefined, local: { stranded: [] } })
+    assert.deepEqual(world.shared, { '.potluckignore': '.env' })
+    assert.equal(readFileSync(join(world.directory, 'local/.Trash-1000/f'), 'utf8'), 'first')
+    world.rules = ['.env']
+    await world.start()
+    await world.write('.env', '!', { offset: 6 })
+    await flush(world)
+    assert.deepEqual([world.shared['.env'], (await world.shown())['.env']], [undefined, 'secret!'])
+    world.rules = []
+    await world.fs.names.remove('.potluckignore')
+    await flush(world)
+    assert.deepEqual(world.shared, { '.env': 'secret!' })
+  },
+)
+
+withFile('ignored files stay here when their directory is renamed, until their rule is removed', async (world) => {
+  world.rules = ['/a/key\n/a/out/']
+  for (const path of ['a', 'a/out']) await world.fs.names.make(path, { type: 'folder', mode: 0o755 })
+  for (const path of ['a/key', 'a/out/g']) await world.write(path, 'secret')
   await flush(world)
-  assert.deepEqual([world.shared['.env'], (await world.shown())['.env']], [undefined, 'secret!'])
-  world.rules = []
-  await world.fs.names.remove('.potluckignore')
+  for (const [from, to] of ['ab', 'bc']) {
+    await world.fs.names.rename(from, to)
+    await flush(world)
+    assert.deepEqual(
+      [world.shared, readFileSync(join(world.directory, `local/${to}/key`), 'utf8')],
+      [{ f: 'first', [to]: null }, 'secret'],
+    )
+    await world.start()
+  }
+  world.rules = ['/a/out/']
   await flush(world)
-  assert.deepEqual(world.shared, { '.env': 'secret!' })
+  assert.deepEqual(world.shared, { f: 'first', c: null, 'c/key': 'secret' })
+})
+
+withFile('a shared file stays shared when it moves to where an ignored one was', async (world) => {
+  world.rules = ['/a/key']
+  for (const path of 'aw') await world.fs.names.make(path, { type: 'folder', mode: 0o755 })
+  await world.write('a/key', 'secret')
+  await world.write('w/key', 'public')
+  await flush(world)
+  for (const [from, to] of ['ab', 'ba', 'wb']) {
+    await world.fs.names.rename(from, to)
+    await flush(world)
+  }
+  assert.deepEqual(world.shared, { f: 'first', a: null, b: null, 'b/key': 'public' })
 })
 
 withFile('a file that was shared before its rule is neither deleted nor replaced', async (world) => {
@@ -42,7 +77,7 @@ withFile('a file that was shared before its rule is neither deleted nor replaced
   assert.deepEqual([world.shared, await world.shown()], [{ f: 'first' }, { f: 'secret' }])
 })
 
-withFile('deleting an ignored file deletes it here alone, until its rule goes', async (world, { names }) => {
+withFile('deleting an ignored file deletes it only here, until its rule is removed', async (world, { names }) => {
   await names.make('d', { type: 'folder', mode: 0o755 })
   await world.write('d/g', 'below')
   await flush(world)
@@ -153,7 +188,7 @@ for (const how of ['a pause', 'another write'])
     assert.deepEqual([world.shared, fragmentsOf(await world.shown()).length], [{ f: 'first' }, 1])
   })
 
-withFile('a writer waits for as long as copies move, and for 30 s after that', async (world, { staging, files }) => {
+withFile('a writer waits while copying progresses, and for 30 s after that', async (world, { staging, files }) => {
   const handle = await world.write('g', 'a', { closes: false })
   const startMs = world.clock.monotonicMs()
   const waitedMs = () => world.clock.monotonicMs() - startMs
@@ -197,4 +232,48 @@ withFile('a long name from another machine is read and saved over, and no new on
   await assert.rejects(world.write('字'.repeat(86), 'new'), { code: 'ENAMETOOLONG' })
   await flush(world)
   assert.deepEqual(world.shared, { f: 'first', [long]: 'second' })
+})
+
+withFile(
+  'ignored files follow a directory that is moved elsewhere, and none is shared by that',
+  async (world, { names, overlay }) => {
+    const listed = async (path) => [...(await overlay.list(path)).keys()].sort()
+    world.rules = ['.env\nlib/\n/app/key\n/app/log']
+    for (const path of ['app', 'app/lib']) await names.make(path, { type: 'folder', mode: 0o755 })
+    for (const name of ['.env', 'lib/code', 'key', 'log']) await world.write(`app/${name}`, name)
+    await flush(world)
+    const open = await world.write('app/log', 'more', { closes: false })
+    world.folder.set('shop', world.folder.get('app')).delete('app')
+    Object.assign(world, { moved: { app: 'shop' }, rules: ['.env\nlib/\n/app/key\n/shop/log'] })
+    await world.fs.changed()
+    await flush(world)
+    assert.deepEqual(
+      [await listed('app'), await listed('shop')],
+      [
+        ['key', 'log'],
+        ['.env', 'lib'],
+      ],
+    )
+    names.release(open)
+    await flush(world)
+    await flush(world)
+    assert.deepEqual([await listed('app'), world.shared], [['key'], { f: 'first', shop: null }])
+    assert.equal(readFileSync(join(world.directory, 'local/shop/log'), 'utf8'), 'more')
+  },
+)
+
+withFile('a system file stays here, unless a rule names it or the folder has it', async (world, { names }) => {
+  await names.make('d', { type: 'folder', mode: 0o755 })
+  for (const path of ['d/.DS_Store', 'd/Thumbs.db']) await world.write(path, 'a')
+  await flush(world)
+  world.rules = ['!Thumbs.db']
+  await world.write('f', 'again')
+  await flush(world)
+  world.rules = []
+  await world.write('d/Thumbs.db', 'b')
+  await flush(world)
+  await names.rename('d', 'e')
+  await flush(world)
+  assert.deepEqual([world.shared['e/.DS_Store'], world.shared['e/Thumbs.db']], [undefined, 'b'])
+  assert.equal(await world.read(await names.open('e/.DS_Store', {})), 'a')
 })

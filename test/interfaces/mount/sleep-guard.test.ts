@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { beforeSleep } from '../../../src/peer/mounts/sleep-guard.ts'
 import { withFolder } from '../../content/store/stores.ts'
 
-test('a waiting read delays a suspend, and hears of it', { skip: process.platform !== 'linux' && 'logind' }, (t) =>
+test('a waiting read delays a suspend, and is notified', { skip: process.platform !== 'linux' && 'logind' }, (t) =>
   withFolder(async (directory) => {
     const programs = {
       'systemd-inhibit': 'echo "$1 $2" >"$0.flags"; shift 4; exec "$@"',

@@ -16,6 +16,8 @@ export class World {
   folder = new Map([['', { type: 'folder', mode: 0o755, mtimeMs: 0, changedMs: 0, tag: '' }]])
   commits = []
   rules = []
+  /** By old path, the new paths of directories. */
+  moved = {}
   warnings = []
   /** By name, the bytes of the staging directory that a power cut leaves. */
   synced = new Map()
@@ -67,6 +69,7 @@ export class World {
     report: async () => {},
     makeRoom: async () => {},
     room: async () => ({}),
+    locate: async (paths) => Object.entries(this.moved).filter(([path]) => paths.includes(path)),
     rules: async () => this.rules,
     store: async (given) => {
       const contents = structuredClone(given)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { findingsOf, noBrowser, Viewer } from './browser.ts'
 
-test('a machine that is lost is said, with what to do', { skip: noBrowser }, async () => {
+test('a lost machine is reported with a remedy', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
   const path = join(viewer.directory, 'notes')
   await mkdir(path)
@@ -33,7 +33,7 @@ test('a machine that is lost is said, with what to do', { skip: noBrowser }, asy
   assert.deepEqual(errors, [])
 })
 
-test('the page waits for a peer that stops, and goes on with it, or with its next release', {
+test('the page waits for a peer that stops, and reconnects to it or to its next release', {
   skip: noBrowser,
 }, async () => {
   await using viewer = await Viewer.open()

@@ -1,4 +1,4 @@
-// A peer with its page and a browser that looks at it, for tests of what people see.
+// Starts a peer and opens its page in a browser, for tests of the user interface.
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -8,9 +8,9 @@ import type { Peer } from '../../../src/api/operations.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { openGateway } from '../../../src/interfaces/gateway/server.ts'
-import { Home } from '../../../src/peer/home/home.ts'
 import { type ApiServer, openApiServer } from '../../../src/interfaces/http/server.ts'
 import { Sessions } from '../../../src/interfaces/http/sessions.ts'
+import { Home } from '../../../src/peer/home/home.ts'
 import type { LocalPeer } from '../../../src/peer/operations/local-peer.ts'
 import { openPeer } from '../../../src/peer/operations/open.ts'
 import { isFirefox, launchBrowser } from './launch.ts'

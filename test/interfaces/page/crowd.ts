@@ -1,5 +1,5 @@
-// A peer of a large cluster with large folders, made up on top of a small one that is real: all that the page is told comes through the real
-// API.
+// Fakes a large cluster with large folders on top of a small real peer. The page still gets all its data through the
+// real API.
 import type { MemberInfo } from '../../../src/api/cluster.ts'
 import type { PeerEvent } from '../../../src/api/events.ts'
 import type { FolderEntry } from '../../../src/api/folder-files.ts'

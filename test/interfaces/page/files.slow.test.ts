@@ -27,6 +27,8 @@ test('files of a folder on another machine are selected, moved, renamed and dele
   await page.evaluate(() => location.assign('#/folders/notes'))
   await page.getByLabel('Sort by').selectOption('Largest first')
   await page.reload()
+  const topOfToolbar = () => page.locator('.file-toolbar').evaluate((bar) => bar.getBoundingClientRect().top + scrollY)
+  const topBefore = await topOfToolbar()
   await tap(/^b\.txt/, 'link')
   await page.locator('pre').getByText('xxx').waitFor()
   await tap('Next')
@@ -41,6 +43,8 @@ test('files of a folder on another machine are selected, moved, renamed and dele
   await page.keyboard.press('Enter')
   await page.getByRole('heading', { name: `a ${hostile}` }).waitFor()
   await tap('Close')
+  await page.locator('p.facts').getByText('Up to date').waitFor()
+  assert.equal(await topOfToolbar(), topBefore, 'opening the folder does not move the buttons')
 
   await tap('Select')
   for (const name of [/^b\.txt/, /^a </]) await tap(name, 'checkbox')

@@ -1,4 +1,4 @@
-// Folders and files by mouse alone: sharing a folder, putting files in, seeing them, and having back what was deleted or replaced.
+// Folders and files by mouse alone: sharing a folder, uploading and viewing files, and restoring earlier versions.
 import assert from 'node:assert/strict'
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ import { findingsOf, isFirefox, noBrowser, noChromium, phone, Viewer } from './b
 
 const hostile = '<img src=x onerror=alert(1)> & "quoted".txt'
 
-test('a folder is added, filled, looked at and mended', { skip: noBrowser }, async () => {
+test('a folder is added, filled and browsed, and its files are restored', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
   const path = join(viewer.directory, 'notes')
   await mkdir(join(path, 'old'), { recursive: true })
@@ -126,7 +126,7 @@ test('an archive contains the listed files even if status events lag behind', { 
   }
 })
 
-test('what is dropped goes into the folder under it, and the page stays', {
+test('dropped files are added to the folder under the pointer, and the page stays open', {
   skip: noChromium('dropping files'),
 }, async () => {
   await using viewer = await Viewer.open()
@@ -178,7 +178,7 @@ async function downloaded(page: Page, name: string): Promise<string> {
   return (await download).suggestedFilename()
 }
 
-test('two versions of a file stand side by side, on a phone too, until one is chosen', {
+test('two versions of a file are shown side by side, on a phone too, until one is chosen', {
   skip: noBrowser,
 }, async () => {
   await using viewer = await Viewer.open()

@@ -1,10 +1,10 @@
-// The page as somebody sees it who opens it for the first time, with a mouse, a phone or a screen reader.
+// A first visit to the page, with a mouse, a phone or a screen reader.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { noise, streamOf } from '../../peer/operations/files/content.ts'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
-test('the first visit says what to do, on every screen and to everybody', { skip: noBrowser }, async () => {
+test('the first visit shows the next steps, and is accessible at every screen size', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
   const { page, errors } = await viewer.look()
   await page.getByRole('heading', { name: 'Welcome' }).waitFor()

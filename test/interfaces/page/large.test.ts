@@ -1,4 +1,4 @@
-// A cluster of 200 machines with folders of 100,000 files: what the page draws, and what it asks for, stays small whatever there is.
+// With 200 machines and folders of 100,000 files, the page's DOM and its requests stay small.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LocalPeer } from '../../../src/peer/operations/local-peer.ts'

@@ -27,7 +27,7 @@ const firefoxDriver = new URL('firefox/node_modules/playwright-core/index.mjs', 
 /** Why tests with a browser cannot run; false if they can. */
 export const noBrowser =
   (browserPath === undefined && `no ${selected} on the PATH, and ${variable} names none`) ||
-  (isFirefox && !existsSync(firefoxDriver) && "run 'npm ci --prefix test/page/firefox' first")
+  (isFirefox && !existsSync(firefoxDriver) && "run 'npm ci --prefix test/interfaces/page/firefox' first")
 
 /** The same for a test that needs something which Playwright can do only in Chromium. */
 export const noChromium = (need: string): string | false => noBrowser || (isFirefox && `needs Chromium for ${need}`)

@@ -1,4 +1,4 @@
-// The views around the folders: machines, links, activity, search and settings, each used once, and looked at by the checker.
+// Uses each of the views for machines, links, activity, search and settings once, and checks its accessibility.
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -6,7 +6,9 @@ import { test } from 'node:test'
 import { until } from '../../twins/until.ts'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
-test('somebody looks around, adds a machine, ends a link, and renames this machine', { skip: noBrowser }, async () => {
+test('a user visits each view, adds a machine, ends a link, and renames this machine', {
+  skip: noBrowser,
+}, async () => {
   await using viewer = await Viewer.open()
   const { peer, directory } = viewer
   const photos = join(directory, 'photos')

@@ -20,7 +20,7 @@ function landscape(seed: number): Promise<Buffer> {
 }
 
 async function save(page: Page, name: string): Promise<void> {
-  const file = join(import.meta.dirname, '../../docs/pictures', name)
+  const file = join(import.meta.dirname, '../../../docs/pictures', name)
   await sharp(await page.screenshot({ animations: 'disabled' }))
     .png({ palette: true })
     .toFile(file)

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
-import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
-import { domainName } from '../../../src/peer/home/config-parsers.ts'
 import { Addressing } from '../../../src/interfaces/s3/addressing.ts'
 import { claimOf } from '../../../src/interfaces/s3/authenticate.ts'
 import { parseRequest } from '../../../src/interfaces/s3/request.ts'
+import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
+import { domainName } from '../../../src/peer/home/config-parsers.ts'
 
 const addressingOf = (domain = '') => new Addressing(() => ({ 's3.domain': domain, name: 'Attic' }))
 const parse = (addressing, url, headers) =>

@@ -1,7 +1,7 @@
 // Which access keys have the rights of an admin.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isAdmins } from '../../../src/peer/access-keys/record.ts'
+import { hasAdminRights } from '../../../src/peer/access-keys/record.ts'
 
 test("a key is an admin's only if nobody else can know its secret", () => {
   for (const [expected, key, maker, standing, memberUntilMs] of [
@@ -17,6 +17,10 @@ test("a key is an admin's only if nobody else can know its secret", () => {
     [false, { isAdmin: true }, 'member', 'admin', 0],
   ]) {
     const machines = new Map(Object.entries({ anna: { standing: maker }, ben: { standing, memberUntilMs } }))
-    assert.equal(isAdmins({ machines }, { key, maker: 'anna', atMs: 5 }), expected, JSON.stringify([key, standing]))
+    assert.equal(
+      hasAdminRights({ machines }, { key, maker: 'anna', atMs: 5 }),
+      expected,
+      JSON.stringify([key, standing]),
+    )
   }
 })

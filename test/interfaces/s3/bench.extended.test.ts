@@ -1,4 +1,4 @@
-// `bench s3` works in a short form: that it gives figures, not which.
+// A short run of `bench s3` reports measurements. Their values are not checked.
 import assert from 'node:assert/strict'
 import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

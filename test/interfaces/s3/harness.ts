@@ -1,8 +1,8 @@
 // Real peers in this process with an S3 server each, and a client that sends exactly the bytes that a test gives it.
 import { once } from 'node:events'
 import { request } from 'node:http'
-import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
 import { openS3 } from '../../../src/interfaces/s3/server.ts'
+import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
 import { clusterOf } from '../../twins/cluster.ts'
 
 export class Client {

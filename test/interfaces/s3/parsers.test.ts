@@ -3,8 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
-import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
-import { attributesOf, encodeAttributes, etagOf, headersToStore, mtimeOf, partsOf } from '../../../src/interfaces/s3/attributes.ts'
+import {
+  attributesOf,
+  encodeAttributes,
+  etagOf,
+  headersToStore,
+  mtimeOf,
+  partsOf,
+} from '../../../src/interfaces/s3/attributes.ts'
 import { claimOf } from '../../../src/interfaces/s3/authenticate.ts'
 import { openBody } from '../../../src/interfaces/s3/body.ts'
 import { combineCrcs, hasherOf } from '../../../src/interfaces/s3/checksums.ts'
@@ -16,6 +22,7 @@ import { S3Error, s3ErrorOf } from '../../../src/interfaces/s3/errors.ts'
 import { encodePath, parseRequest } from '../../../src/interfaces/s3/request.ts'
 import { operationOf } from '../../../src/interfaces/s3/routes.ts'
 import { ChunkSignatures, Signer } from '../../../src/interfaces/s3/signature-v4.ts'
+import { signedHeaders } from '../../../src/lab/bench/s3-client.ts'
 
 const seeded = { seed: 3, numRuns: 300 }
 const requestOf = (method, url, headers) => parseRequest(method, url, Object.entries(headers).flat())

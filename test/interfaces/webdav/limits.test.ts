@@ -5,11 +5,11 @@ import { seededRandom } from '../../../src/base/random.ts'
 import { memoryTable } from '../../../src/content/store/memory.ts'
 import { DeadProperties } from '../../../src/interfaces/webdav/dead-properties.ts'
 import { davLimits } from '../../../src/interfaces/webdav/limits.ts'
-import { Locks } from '../../../src/interfaces/webdav/locks.ts'
+import { DavLocks } from '../../../src/interfaces/webdav/locks.ts'
 
 test('locks are limited for each key and path, and expire', () => {
   let nowMs = 0
-  const locks = new Locks({ clock: { monotonicMs: () => nowMs }, random: seededRandom(1) })
+  const locks = new DavLocks({ clock: { monotonicMs: () => nowMs }, random: seededRandom(1) })
   const acquire = (keyId, name) => locks.acquire({ place: ['f', name], href: '/', keyId, isExclusive: false }, 2 ** 40)
   for (let at = 0; at < davLimits.locksOfKeyMax; at++) acquire('one', `${at}`)
   assert.throws(() => acquire('one', 'more'), { status: 507 })

@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { childrenOf, element, parseXml, readXml, serialize, textOf, XmlError } from '../../../src/interfaces/http/xml.ts'
+import {
+  childrenOf,
+  element,
+  parseXml,
+  readXml,
+  serialize,
+  textOf,
+  XmlError,
+} from '../../../src/interfaces/http/xml.ts'
 import { holds, parseIf } from '../../../src/interfaces/webdav/if-header.ts'
 import { hrefOf, isOnServer, parsePath } from '../../../src/interfaces/webdav/paths.ts'
 import { Refusal } from '../../../src/interfaces/webdav/refusal.ts'

@@ -4,17 +4,17 @@
 import { chunksOf } from '../../../base/parallel.ts'
 import { typeByName } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
+import { type Icon, icons, pageBegin, pageEnd, tilesInGroup } from './layout.ts'
 import type { Listed as Entry } from './listing.ts'
-import { pageBegin, pageEnd, type Sign, signs, tilesInGroup } from './layout.ts'
 
 export interface FolderPage {
-  /** What people call it, then the folders down to this one. */
+  /** The link's title, then each directory down to this one. */
   names: string[]
-  /** An array is sorted. */
+  /** A sorted array, or an unsorted stream if the directory is too large to sort. */
   entries: Entry[] | AsyncIterable<Entry>
-  /** Of all below, as far as the folder says. */
+  /** The recursive size, according to the links in the directory's block. */
   sizeBytes: number
-  /** Something to say at the end. */
+  /** The text of the footer. */
   note: string
 }
 
@@ -35,7 +35,7 @@ export function kindOf(type: string): Kind {
   return /^text\/|^application\/(json|xml)/.test(type) ? 'text' : 'other'
 }
 
-const signOf: Record<Kind, Sign> = {
+const signOf: Record<Kind, Icon> = {
   picture: 'picture',
   film: 'film',
   sound: 'sound',
@@ -51,9 +51,9 @@ export async function* folderPage({ names, entries, sizeBytes, note }: FolderPag
   yield pageBegin(title)
   yield `<header><div>${crumbs(names.slice(0, -1))}<h1>${escaped(title)}</h1>`
   if (sorted?.length === 0)
-    return yield `</div></header><main class="alone"><div class="card">${signs.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
+    return yield `</div></header><main class="alone"><div class="card">${icons.folder}<p>There is nothing in this folder.</p></div></main>${pageEnd(note)}`
   const more = sorted ? `<p class="soft">${escaped(`${summaryOf(sorted)} · ${shortSize(sizeBytes)}`)}</p>` : ''
-  yield `${more}</div><div class="buttons"><a class="button" href="?download">${signs.download}Download all</a></div></header><main>`
+  yield `${more}</div><div class="buttons"><a class="button" href="?download">${icons.download}Download all</a></div></header><main>`
   if (sorted) {
     const parts = Object.groupBy(sorted, (entry) =>
       isTile(entry) ? 'tiles' : entry.type === 'directory' ? 'folders' : 'files',
@@ -81,7 +81,7 @@ export function hrefOf(name: string, folder = ''): string {
   return escaped(`${folder || './'}${encodeURIComponent(name.toWellFormed())}`)
 }
 
-/** `2.4 MB`, as phones and most systems count. */
+/** Formats a size in decimal units, such as `2.4 MB`, as phones and most systems do. */
 export function shortSize(sizeBytes: number): string {
   const units = ['bytes', 'KB', 'MB', 'GB', 'TB']
   const step = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(sizeBytes, 1)) / 3))
@@ -119,7 +119,7 @@ function summaryOf(entries: Entry[]): string {
 
 function rowOf({ name, type, sizeBytes }: Entry): string {
   const isFolder = type === 'directory'
-  const sign = signs[isFolder ? 'folder' : signOf[kindByName(name)]]
+  const sign = icons[isFolder ? 'folder' : signOf[kindByName(name)]]
   const size = sizeBytes === undefined ? '' : shortSize(sizeBytes)
   return `<li><a href="${hrefOf(name)}${isFolder ? '/' : ''}">${sign}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
 }

@@ -1,11 +1,14 @@
-// How pages of links look: one sheet of styles, a few signs, and the frame that all pages share. Light or dark as the reader's system
-// is, on a phone as on a large screen. Styles and the one small script are ours and allowed by their hashes: nothing that comes with
-// content can run or load anything.
+// The style sheet, icons and HTML frame that all link pages share. They adapt to the screen size and to dark mode. The
+// Content-Security-Policy allows only our style sheet and script, by hash, so shared content cannot run or load
+// anything.
 import { createHash } from 'node:crypto'
 import { escaped } from '../page.ts'
 import { script } from './script.ts'
 
-/** Tiles in one list of a gallery, which the browser lays out only when it is near the screen. Each number of columns divides it. */
+/**
+ * A gallery is split into lists of this many tiles, which the browser lays out only near the viewport. Must be
+ * divisible by every column count (3, 4 and 6).
+ */
 export const tilesInGroup = 120
 
 const picture =
@@ -108,7 +111,7 @@ export const pagePolicy = [
 
 const sign = (drawing: string) => `<svg viewBox="0 0 24 24" aria-hidden="true">${drawing}</svg>`
 
-export const signs = {
+export const icons = {
   archive: sign('<path d="M4 8v11h16V8M3 4h18v4H3zM10 12h4"/>'),
   back: sign('<path d="m14.5 5-7 7 7 7"/>'),
   download: sign('<path d="M12 4v11m-5-5 5 5 5-5M5 20h14"/>'),
@@ -127,29 +130,29 @@ export const signs = {
   upload: sign('<path d="M12 16V5m-5 5 5-5 5 5M5 20h14"/>'),
 } as const
 
-export type Sign = keyof typeof signs
+export type Icon = keyof typeof icons
 
-/** Text of others in a page: never markup. */
+/** The HTML up to `<body>`. `title` is untrusted, and is escaped here. */
 export function pageBegin(title: string): string {
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1,viewport-fit=cover"><meta name="robots" content="noindex"><link rel="icon" href="data:,"><title>${escaped(title)}</title><style>${style}</style></head><body>`
 }
 
-/** `note` is text. */
+/** The footer and the script. `note` is escaped here. */
 export function pageEnd(note = ''): string {
   return `<footer>${escaped(note)}</footer><script>${script}</script></body></html>\n`
 }
 
 interface Card {
-  sign: Sign
+  sign: Icon
   title: string
   text: string
-  /** Markup. */
+  /** HTML shown below the text. It is not escaped. */
   more?: string
   note?: string
 }
 
-/** A page that says one thing. */
+/** A page with a single message in a centered card. */
 export function cardPage({ sign, title, text, more = '', note }: Card): string {
   const said = text === '' ? '' : `<p>${escaped(text)}</p>`
-  return `${pageBegin(title)}<main class="alone"><div class="card">${signs[sign]}<h1>${escaped(title)}</h1>${said}${more}</div></main>${pageEnd(note)}`
+  return `${pageBegin(title)}<main class="alone"><div class="card">${icons[sign]}<h1>${escaped(title)}</h1>${said}${more}</div></main>${pageEnd(note)}`
 }

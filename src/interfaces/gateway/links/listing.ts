@@ -2,17 +2,23 @@
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../../base/lru.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
-import { limits } from '../../../core/limits.ts'
-import type { BlockReader } from '../../../core/ports.ts'
 import { type Entry, listDirectory } from '../../../content/files/read/list.ts'
+import type { BlockReader } from '../../../core/ports.ts'
+import { gatewayLimits } from '../limits.ts'
 
 export type Listed = Pick<Entry, 'name' | 'type' | 'sizeBytes'>
 
-export class Listings {
-  readonly #known = new Lru<string, Listed[] | 'too many'>(2 * limits.linkEntriesSorted, ({ length }) => length + 1)
+export class LinkListingCache {
+  readonly #known = new Lru<string, Listed[] | 'too many'>(
+    2 * gatewayLimits.linkEntriesSorted,
+    ({ length }) => length + 1,
+  )
   readonly #turns = new TurnsByKey<string>()
 
-  /** Undefined for a folder that is too large to sort. The caller must have read the block of `cid`, which shows that it may. */
+  /**
+   * Undefined for a directory that is too large to sort. The cache does not check access, so the caller must already
+   * have read the block of `cid`.
+   */
   async sorted(content: BlockReader, cid: CID, signal: AbortSignal): Promise<Listed[] | undefined> {
     const key = String(cid)
     const found = await this.#turns.run(key, async () => {
@@ -26,14 +32,14 @@ export class Listings {
 
 export async function* entriesIn(content: BlockReader, cid: CID, signal: AbortSignal): AsyncGenerator<Listed> {
   signal.throwIfAborted()
-  // Such a name would lead somewhere else.
+  // In a URL, `.` and `..` would point to a different directory.
   for await (const { name, type, sizeBytes } of listDirectory(content, cid, { signal }))
     if (name !== '.' && name !== '..') yield { name, type, sizeBytes }
 }
 
 async function sortedEntries(entries: AsyncIterable<Listed>): Promise<Listed[] | 'too many'> {
   const all: Listed[] = []
-  for await (const entry of entries) if (all.push(entry) > limits.linkEntriesSorted) return 'too many'
+  for await (const entry of entries) if (all.push(entry) > gatewayLimits.linkEntriesSorted) return 'too many'
   const { compare } = new Intl.Collator(undefined, { numeric: true })
   return all.sort((one, other) => compare(one.name, other.name))
 }

@@ -1,32 +1,36 @@
-// The door of a link that has a password. Whoever knows it gets a cookie that is good for this link as long as its password is the same;
-// programs send it with each request, as HTTP has it. Guesses are counted, for each client and for the link, and each costs so much
-// work that only a few are tried at a time.
+// Checks the passwords of links. A browser that enters the right one gets a cookie, valid for this link until the
+// password changes; other clients use Basic authentication. Attempts are rate-limited per client and per link, and only
+// a few run concurrently because password hashing is expensive.
 import { createHash, createHmac } from 'node:crypto'
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
-import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
+import { isPassword, type Link } from '../../../peer/links/link-table.ts'
 import { sameText } from '../../http/listen.ts'
 import { clientOf } from '../../http/request-rate.ts'
-import { isPassword, type Link } from '../../../peer/links/link-table.ts'
+import { gatewayLimits, gatewayTimes } from '../limits.ts'
 
 const cookieName = 'potluck-link'
 
-export type Opened = 'open' | 'closed' | 'wrong' | 'busy'
+export type PasswordResult = 'open' | 'closed' | 'wrong' | 'busy'
 
-export class Door {
+export class PasswordGate {
   readonly #clock: Clock
-  readonly #guesses = new Lru<string, { left: number; atMs: number }>(limits.linkGuessersMax)
-  /** Hashes of passwords that were right, of programs that send them each time. */
-  readonly #known = new Lru<string, true>(limits.linkGuessersMax)
+  readonly #guesses = new Lru<string, { left: number; atMs: number }>(gatewayLimits.linkGuessersMax)
+  /** Fast hashes of verified passwords. Basic authentication would otherwise need the slow hash on every request. */
+  readonly #known = new Lru<string, true>(gatewayLimits.linkGuessersMax)
   #trying = 0
 
   constructor({ clock }: { clock: Clock }) {
     this.#clock = clock
   }
 
-  /** Whether a request may see what a link shows. */
-  async isOpen(link: Link, { headers, client }: { headers: Record<string, unknown>; client: string }): Promise<Opened> {
+  /**
+   * Checks the request's cookie or Basic credentials. `closed`: the link has a password, and the request has neither.
+   */
+  async isOpen(
+    link: Link,
+    { headers, client }: { headers: Record<string, unknown>; client: string },
+  ): Promise<PasswordResult> {
     if (!link.password || hasCookie(link, String(headers.cookie ?? ''))) return 'open'
     const [, basic] = /^Basic ([\w+/=]{1,2000})$/i.exec(String(headers.authorization ?? '')) ?? []
     if (basic === undefined) return 'closed'
@@ -36,19 +40,20 @@ export class Door {
     return await this.enter(link, given, client)
   }
 
-  /** Tries a password: `busy` if too many have been tried. */
-  async enter(link: Link, given: string, client: string): Promise<Opened> {
+  /** Tries a password. Returns `busy` if too many have been tried, or are being checked right now. */
+  async enter(link: Link, given: string, client: string): Promise<PasswordResult> {
     if (!link.password) return 'open'
     const known = createHash('sha256')
       .update(`${cookieOf(link)} ${given}`)
       .digest('hex')
     if (this.#known.get(known)) return 'open'
     const counters = [
-      { name: `${link.secret} ${clientOf(client)}`, most: limits.linkGuessesPerClient },
-      { name: link.secret, most: limits.linkGuesses },
+      { name: `${link.secret} ${clientOf(client)}`, most: gatewayLimits.linkGuessesPerClient },
+      { name: link.secret, most: gatewayLimits.linkGuesses },
     ]
-    if (this.#trying >= limits.linkGuessesAtATime || counters.some((counter) => this.#left(counter) < 1)) return 'busy'
-    // Counted before the work begins, or many at once would count as one.
+    if (this.#trying >= gatewayLimits.linkGuessesAtATime || counters.some((counter) => this.#left(counter) < 1))
+      return 'busy'
+    // Count the attempt before hashing, or concurrent attempts could exceed the limit. Success refunds it.
     for (const counter of counters) this.#count(counter, -1)
     this.#trying++
     try {
@@ -64,7 +69,7 @@ export class Door {
   #left({ name, most }: { name: string; most: number }): number {
     const nowMs = this.#clock.monotonicMs()
     const { left, atMs } = this.#guesses.get(name) ?? { left: most, atMs: nowMs }
-    return Math.min(most, left + ((nowMs - atMs) / times.linkGuessesMs) * most)
+    return Math.min(most, left + ((nowMs - atMs) / gatewayTimes.linkGuessesMs) * most)
   }
 
   #count(counter: { name: string; most: number }, change: number): void {
@@ -72,7 +77,7 @@ export class Door {
   }
 }
 
-/** For the page that took the password; no path, so that it is for this link wherever a web server has put it. */
+/** The Set-Cookie value after a correct password. Without a Path it applies to this link, under any proxy prefix. */
 export function cookieHeader(link: Link, isSecure: boolean): string {
   return `${cookieName}=${cookieOf(link)}; HttpOnly; SameSite=Lax${isSecure ? '; Secure' : ''}`
 }

@@ -1,5 +1,5 @@
-// The headers and the kinds of reply that all pages of links share. No cache keeps an answer without asking again, and
-// neither other sites nor search engines learn the URL.
+// The headers and reply builders that all link pages share. Caches must revalidate every response, and the secret URL
+// must not leak to other sites or search engines.
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Reply } from '../reply.ts'
 import { pagePolicy } from './layout.ts'

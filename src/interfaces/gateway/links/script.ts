@@ -1,4 +1,5 @@
-// The one script of the pages of links, which their policy allows by its hash. Without it they still lead to every file.
+// The only script on link pages, which the Content-Security-Policy allows by its hash. Every file remains reachable
+// without JavaScript.
 
 /** Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. Back returns to the gallery. */
 const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
@@ -9,7 +10,7 @@ if(document.querySelector('.step'))addEventListener('touchmove',e=>{const t=e.to
 addEventListener('touchend',e=>{const t=e.changedTouches[0],d=t.clientX-x;if(visualViewport.scale<1.05&&Math.abs(d)>60&&Math.abs(d)>2*Math.abs(t.clientY-y)&&!e.target.closest('pre'))go(d>0?'prev':'next')},{passive:true})
 addEventListener('load',()=>{for(const a of document.querySelectorAll('a[data-preload]'))new Image().src=a.pathname+'?size=large'})`
 
-/** A browser without a viewer would download a PDF that is put in a frame. */
+/** Loads a PDF into its frame only if the browser has a viewer. Other browsers would download it. */
 const pdf = `const frame=document.querySelector('iframe[data-pdf]')
 if(frame&&navigator.pdfViewerEnabled){frame.src='?raw';frame.hidden=false;frame.nextSibling.remove()}`
 

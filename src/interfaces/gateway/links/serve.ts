@@ -1,31 +1,31 @@
-// What a link gives to whoever has its URL: `/link/SECRET/` and the names below it. Browsers get pages; `?raw` gives the bytes of a file,
-// `?size=` its thumbnail, and `?download` saves it, or a folder as one archive; programs such as curl get that without asking. It needs
-// no token, and it knows nothing but what the link shows. upload.ts answers for links that receive files.
+// Serves `/link/SECRET/` and the paths below it. Browsers get HTML pages; `?raw` returns a file's bytes, `?size=` its
+// thumbnail, and `?download` the file or a ZIP of a directory, which is the default for clients such as curl. No token
+// is needed, and only the link's content is reachable. upload.ts handles links that receive files.
 
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
-import type { BlockReader } from '../../../core/ports.ts'
 import { readFile } from '../../../content/files/read/read.ts'
 import { type Resolved, resolvePath } from '../../../content/files/read/resolve.ts'
 import { zipOf } from '../../../content/files/read/zip.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
+import type { BlockReader } from '../../../core/ports.ts'
 import { describeError } from '../../../peer/home/errors.ts'
-import { acceptsGzip, gzipHeaders, gzipped } from '../../http/compress.ts'
-import { called, isKnown } from '../../http/content-headers.ts'
-import { leaksAddress } from '../../http/media-type.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Links } from '../../../peer/links/links.ts'
 import type { Reading } from '../../../peer/operations/reading.ts'
 import { ThumbnailFailure } from '../../../peer/thumbnails/failure.ts'
 import { type ThumbnailSize, thumbnailSizeOf } from '../../../peer/thumbnails/sizes.ts'
 import type { Thumbnails } from '../../../peer/thumbnails/thumbnails.ts'
+import { acceptsGzip, gzipHeaders, gzipped } from '../../http/compress.ts'
+import { filenameParameters, matchesIfNoneMatch } from '../../http/content-headers.ts'
+import { leaksAddress } from '../../http/media-type.ts'
 import { escaped } from '../page.ts'
 import { type Reply, ranged, unstored } from '../reply.ts'
-import { cookieHeader, Door, type Opened } from './password-gate.ts'
 import { bytesPolicy, filePage, isShownAsThumbnail, textOf, typeOf } from './file.ts'
 import { folderPage, isTile, kindOf } from './folder.ts'
-import { entriesIn, Listings } from './listing.ts'
 import { cardPage } from './layout.ts'
+import { entriesIn, LinkListingCache } from './listing.ts'
+import { cookieHeader, PasswordGate, type PasswordResult } from './password-gate.ts'
 import { common, noteOf, page, plain } from './replies.ts'
 import { answerUpload, type UploadRequest } from './upload.ts'
 
@@ -38,12 +38,12 @@ export interface LinkPagesDeps {
 
 export interface LinkRequest extends UploadRequest {
   url: string
-  /** The other end of the connection. */
+  /** The remote IP address of the connection. */
   address: string
-  /** A form that was sent. */
+  /** The fields of a submitted password form. */
   form: URLSearchParams | undefined
   send(reply: Reply): Promise<void>
-  /** Whether an answer has begun. */
+  /** Whether the response headers have been sent. */
   hasBegun(): boolean
 }
 
@@ -56,12 +56,12 @@ interface Wanted {
 
 export class LinkPages {
   readonly #deps: LinkPagesDeps
-  readonly #door: Door
-  readonly #listings = new Listings()
+  readonly #passwordGate: PasswordGate
+  readonly #listings = new LinkListingCache()
 
   constructor(deps: LinkPagesDeps) {
     this.#deps = deps
-    this.#door = new Door(deps)
+    this.#passwordGate = new PasswordGate(deps)
   }
 
   async answer(request: LinkRequest): Promise<void> {
@@ -74,18 +74,21 @@ export class LinkPages {
     if (link?.inbox && !names && request.body) return await send(plain(400, 'this cannot be the name of a file'))
     if (!link || !names) return await send(ended(isBrowser))
     if (request.body && !link.inbox) return await send(plain(405, 'this link takes no files', { allow: 'GET, HEAD' }))
-    // With 307 a password that was sent comes along.
+    // Status 307 makes the browser resend the body, such as a submitted password.
     if (below === undefined && isBrowser)
       return await send({
         ...moved(`${secret}/${search && `?${search}`}`),
         status: request.form || request.body ? 307 : 303,
       })
     const opened = await this.#open(link, request)
-    if (opened !== 'open') return await send(isBrowser ? asking(below ?? '/', request.form, opened) : refused(opened))
+    if (opened !== 'open')
+      return await send(isBrowser ? passwordPage(below ?? '/', request.form, opened) : refused(opened))
     if (link.inbox && request.form && !request.form.has('password'))
       return await send(plain(400, 'send files with PUT to URL/NAME, or as multipart/form-data'))
     if (request.form)
-      return await send(moved(safePlace(request.form), { 'set-cookie': cookieHeader(link, isSecure(headers)) }))
+      return await send(
+        moved(safeRedirectTarget(request.form), { 'set-cookie': cookieHeader(link, isSecure(headers)) }),
+      )
     if (link.inbox) {
       const visit = { link, names, search, isBrowser, nowMs: this.#deps.clock.nowMs() }
       return await send(await answerUpload(this.#deps.links, visit, request))
@@ -94,7 +97,7 @@ export class LinkPages {
     const as = query.has('raw') ? 'raw' : query.has('download') || !isBrowser ? 'download' : 'page'
     try {
       await this.#deps.links.whileOpen(link, { signal }, (signal) =>
-        this.#give({ link, names, as, query }, { ...request, signal }),
+        this.#sendContent({ link, names, as, query }, { ...request, signal }),
       )
     } catch (error) {
       if (request.hasBegun() || signal.aborted) throw error
@@ -102,13 +105,13 @@ export class LinkPages {
     }
   }
 
-  async #open(link: Link, { headers, address, form }: LinkRequest): Promise<Opened> {
+  async #open(link: Link, { headers, address, form }: LinkRequest): Promise<PasswordResult> {
     const client = clientBehind(address, headers)
-    if (form) return await this.#door.enter(link, form.get('password') ?? '', client)
-    return await this.#door.isOpen(link, { headers, client })
+    if (form) return await this.#passwordGate.enter(link, form.get('password') ?? '', client)
+    return await this.#passwordGate.isOpen(link, { headers, client })
   }
 
-  async #give(wanted: Wanted, request: LinkRequest): Promise<void> {
+  async #sendContent(wanted: Wanted, request: LinkRequest): Promise<void> {
     const { links, reading, thumbnails, clock } = this.#deps
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
@@ -123,21 +126,22 @@ export class LinkPages {
   }
 }
 
-interface Giving extends Wanted {
+interface ReplyContext extends Wanted {
   content: BlockReader
   found: Resolved
   request: LinkRequest
   thumbnail(size: ThumbnailSize): Promise<Uint8Array>
-  listings: Listings
+  listings: LinkListingCache
   atMs: number
   signal: AbortSignal
 }
 
-async function thumbnailReply({ query, found, request, thumbnail }: Giving): Promise<Reply> {
+async function thumbnailReply({ query, found, request, thumbnail }: ReplyContext): Promise<Reply> {
   try {
     const size = thumbnailSizeOf(query.get('size'))
     const headers = { ...common, 'content-type': 'image/webp', etag: `W/"${found.cid}.${size}"` }
-    if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
+    if (matchesIfNoneMatch(request.headers['if-none-match'] as string | undefined, headers.etag))
+      return { status: 304, headers }
     const body = await thumbnail(size)
     return { status: 200, headers: { ...headers, 'content-length': body.byteLength }, body }
   } catch (error) {
@@ -147,15 +151,15 @@ async function thumbnailReply({ query, found, request, thumbnail }: Giving): Pro
   }
 }
 
-async function folderReply(giving: Giving): Promise<Reply> {
-  const { link, names, as, content, found, request, listings, atMs, signal } = giving
+async function folderReply(context: ReplyContext): Promise<Reply> {
+  const { link, names, as, content, found, request, listings, atMs, signal } = context
   const title = titleOf(link)
   const name = names.at(-1) ?? title
   if (as === 'download') {
     const headers = {
       ...common,
       'content-type': 'application/zip',
-      'content-disposition': `attachment${called(`${name}.zip`)}`,
+      'content-disposition': `attachment${filenameParameters(`${name}.zip`)}`,
     }
     return { status: 200, headers, body: zipOf(content, found, { name, atMs, signal }) }
   }
@@ -167,17 +171,17 @@ async function folderReply(giving: Giving): Promise<Reply> {
   return acceptsGzip(request.headers) ? page(200, gzipped(body), gzipHeaders) : page(200, body)
 }
 
-async function fileReply(giving: Giving): Promise<Reply> {
-  const { link, names, as, query, content, found, request, atMs, signal } = giving
+async function fileReply(context: ReplyContext): Promise<Reply> {
+  const { link, names, as, query, content, found, request, atMs, signal } = context
   const name = names.at(-1) ?? titleOf(link)
   const { sizeBytes = 0 } = found
   const type = await typeOf(content, found, name, { signal })
   if (as === 'page') {
     const text = kindOf(type) === 'text' ? await textOf(content, found, { signal }) : undefined
     const folder = names.length === 0 ? undefined : (names.at(-2) ?? titleOf(link))
-    const beside = await besideOf(giving, name)
+    const beside = await neighborsOf(context, name)
     const wantsOriginal = query.has('original')
-    const failure = isShownAsThumbnail(type) && !wantsOriginal ? await previewFailure(giving) : undefined
+    const failure = isShownAsThumbnail(type) && !wantsOriginal ? await previewFailure(context) : undefined
     return page(
       200,
       filePage({ name, folder, beside, type, sizeBytes, text, wantsOriginal, failure, note: noteOf(link, atMs) }),
@@ -187,15 +191,16 @@ async function fileReply(giving: Giving): Promise<Reply> {
     ...common,
     'content-type': type,
     'content-security-policy': bytesPolicy(type),
-    'content-disposition': `${as === 'raw' && !leaksAddress(type, request.headers['user-agent']) ? 'inline' : 'attachment'}${called(name)}`,
+    'content-disposition': `${as === 'raw' && !leaksAddress(type, request.headers['user-agent']) ? 'inline' : 'attachment'}${filenameParameters(name)}`,
     etag: `"${found.cid}"`,
   }
-  if (isKnown(request.headers['if-none-match'] as string | undefined, headers.etag)) return { status: 304, headers }
+  if (matchesIfNoneMatch(request.headers['if-none-match'] as string | undefined, headers.etag))
+    return { status: 304, headers }
   return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
 }
 
-/** Makes the large thumbnail, which the browser then gets from the cache. */
-async function previewFailure({ thumbnail }: Giving): Promise<string | undefined> {
+/** Makes the large thumbnail, which is cached for the browser's request. Returns the reason if that fails. */
+async function previewFailure({ thumbnail }: ReplyContext): Promise<string | undefined> {
   try {
     await thumbnail('large')
     return undefined
@@ -207,8 +212,8 @@ async function previewFailure({ thumbnail }: Giving): Promise<string | undefined
   }
 }
 
-/** The pictures and videos before and after one, in a folder that is not huge. */
-async function besideOf({ content, found, listings, signal }: Giving, name: string) {
+/** The previous and the next picture or video. Both are undefined if the directory is too large to sort. */
+async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string) {
   const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
   const entries = (folder && (await listings.sorted(content, folder, signal))) ?? []
   const tiles = entries.filter(isTile).map((entry) => entry.name)
@@ -216,7 +221,7 @@ async function besideOf({ content, found, listings, signal }: Giving, name: stri
   return (at < 0 ? [undefined, undefined] : [tiles[at - 1], tiles[at + 1]]) as [string | undefined, string | undefined]
 }
 
-/** Undefined for a path that nothing can have. */
+/** Splits and decodes a path. Undefined if it has invalid encoding, an encoded slash, `.` or `..`. */
 function namesIn(path: string): string[] | undefined {
   try {
     const names = path
@@ -253,13 +258,13 @@ function failed(error: unknown, isBrowser: boolean): Reply {
   return page(status as number, cardPage({ sign: 'ended', title: title as string, text: text as string }))
 }
 
-function refused(opened: Opened): Reply {
+function refused(opened: PasswordResult): Reply {
   if (opened === 'busy') return plain(429, 'too many passwords were tried; wait some minutes', { 'retry-after': 300 })
   return plain(401, 'this link wants its password', { 'www-authenticate': 'Basic realm="link", charset="UTF-8"' })
 }
 
-/** The form is sent to the top of the link, so that what opens it is good for all below. */
-function asking(below: string, form: URLSearchParams | undefined, opened: Opened): Reply {
+/** The password page. Its form posts to the link's root, so that the cookie is valid for all paths below it. */
+function passwordPage(below: string, form: URLSearchParams | undefined, opened: PasswordResult): Reply {
   const place = form?.get('to') ?? below
   const top = '../'.repeat(below.split('/').length - 2) || './'
   const said = { wrong: 'That was not the password.', busy: 'Too many passwords were tried. Wait some minutes.' }
@@ -270,14 +275,14 @@ function asking(below: string, form: URLSearchParams | undefined, opened: Opened
   return page(opened === 'busy' ? 429 : 403, cardPage({ sign: 'locked', title, text, more }))
 }
 
-/** Where in the link somebody wanted to go; nowhere else. */
-function safePlace(form: URLSearchParams): string {
+/** The redirect target after login: the form's `to` path, restricted to paths within the link. */
+function safeRedirectTarget(form: URLSearchParams): string {
   const place = form.get('to') ?? ''
   const names = namesIn(place) ?? []
   return `./${names.map(encodeURIComponent).join('/')}${names.length > 0 && place.endsWith('/') ? '/' : ''}`
 }
 
-/** A web server on this machine says for whom it asks; what others say of that does not count. */
+/** The client's IP address. X-Forwarded-For is trusted only from a reverse proxy on this machine. */
 function clientBehind(address: string, headers: LinkRequest['headers']): string {
   const isServer = /^(127\.|::1$|::ffff:127\.)/.test(address)
   const [last] = String(headers['x-forwarded-for'] ?? '')

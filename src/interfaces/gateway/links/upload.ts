@@ -1,12 +1,12 @@
-// What an upload link answers: a page with a form, and the files that are sent by PUT to `/link/SECRET/NAME` or in a multipart
-// POST. It shows nothing of the directory, and refuses everything else.
+// Serves upload links: shows a form, and accepts files by PUT to `/link/SECRET/NAME` or in a multipart POST. It reveals
+// nothing about the directory, and refuses all other requests.
 import { codeOf } from '../../../base/errors.ts'
 import { givenSize } from '../../../core/units.ts'
 import { describeError, NodeError } from '../../../peer/home/errors.ts'
-import { partsOf } from '../../http/kubo/multipart.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Links } from '../../../peer/links/links.ts'
 import type { SentFile } from '../../../peer/links/receiving.ts'
+import { partsOf } from '../../http/kubo/multipart.ts'
 import type { Reply } from '../reply.ts'
 import { cardPage } from './layout.ts'
 import { noteOf, page, plain } from './replies.ts'
@@ -14,7 +14,7 @@ import { noteOf, page, plain } from './replies.ts'
 export interface UploadRequest {
   method: string
   headers: Record<string, string | string[] | undefined>
-  /** Lifts the time limits of a request, so only a link that is open may ask for it. Undefined unless files are sent. */
+  /** Undefined unless files are sent. Calling it lifts the request's time limits, so check access to the link first. */
   body: (() => AsyncIterable<Uint8Array>) | undefined
   signal: AbortSignal
 }
@@ -90,7 +90,7 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
     if (filename !== '') yield { name: Buffer.from(filename, 'latin1').toString(), content: refunded(content) }
 }
 
-/** Other errors may name the folder or its files. */
+/** Only the listed errors keep their message, because others could reveal the names of the folder or its files. */
 function refusalOf(error: unknown): [status: number, why: string] {
   const { http, message } = describeError(error)
   const code = codeOf(error) ?? ''

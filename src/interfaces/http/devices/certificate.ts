@@ -3,7 +3,12 @@ import { X509Certificate } from 'node:crypto'
 import { isIP, isIPv4 } from 'node:net'
 import type { Clock } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
-import { type Certificate, parseCertificate, readCertificate, type TlsSettings } from '../../../peer/home/certificate.ts'
+import {
+  type Certificate,
+  parseCertificate,
+  readCertificate,
+  type TlsSettings,
+} from '../../../peer/home/certificate.ts'
 import type { Home } from '../../../peer/home/home.ts'
 import { selfSigned } from './self-signed.ts'
 
@@ -22,8 +27,9 @@ interface CertificateDeps {
 }
 
 /**
- * `hosts` go into a new certificate. A kept one is replaced when it is damaged or about to expire, and with `mayReplace` also when
- * it lacks the first host: otherwise every device would be warned again. Throws CONFIG_INVALID and HOME_INVALID.
+ * Returns the configured or the stored certificate, or creates one for `hosts`. A stored one is replaced if it is
+ * damaged or about to expire. If it lacks the first host it is replaced only with `mayReplace`, because a new
+ * certificate makes every device show a warning again. Throws CONFIG_INVALID and HOME_INVALID.
  */
 export async function certificateFor(
   { home, settings, clock, random }: CertificateDeps,

@@ -1,6 +1,7 @@
-// The credentials of a paired device's browser, all derived from the device's secret. As for the owner (src/interfaces/http/sessions.ts), a request
-// needs a cookie and a pass, because browsers send cookies to every port of a host. Safari deletes a site's storage after a week without
-// a visit, so a second cookie, which is sent to one path only, gets the pass back.
+// The credentials of a paired device's browser, all derived from the device's secret. Browsers send cookies to every
+// port of a host, so as in src/interfaces/http/sessions.ts, a request needs both a cookie and a pass: a token that the
+// page keeps in the site's storage. Safari deletes that storage after a week without a visit, so a second cookie, which
+// is sent to one path only, gets the pass back.
 import { createHmac } from 'node:crypto'
 import type { FastifyRequest } from 'fastify'
 import { sameText } from '../listen.ts'
@@ -8,10 +9,13 @@ import { fileKeyOf } from '../sessions.ts'
 
 export const resumePath = '/pair/resume'
 
-/** The most that browsers allow. Each visit renews it. */
+/** The longest cookie lifetime that browsers allow. Each visit renews it. */
 const cookieSeconds = 400 * 86_400
 
-/** `resume`: only the second cookie. `file`: the cookie and the part of the pass that addresses of files carry. */
+/**
+ * The credentials that a request needs. `resume`: only the resume cookie. `pass`: the session cookie and the pass.
+ * `file`: as `pass`, but the file key (a prefix of the pass, used in file URLs) is enough.
+ */
 export type Proof = 'resume' | 'file' | 'pass'
 
 type Request = Pick<FastifyRequest, 'headers' | 'query'>

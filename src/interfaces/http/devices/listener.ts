@@ -6,18 +6,18 @@ import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { systemClock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { systemRandom } from '../../../base/random.ts'
-import { limits } from '../../../core/limits.ts'
-import type { Config } from '../../../peer/home/config.ts'
-import { NodeError } from '../../../peer/home/errors.ts'
 import { hostsFor, isLoopback, opensFor } from '../../../peer/devices/addresses.ts'
 import type { DeviceListener, ListenerRequest, Reach } from '../../../peer/devices/devices.ts'
+import type { Config } from '../../../peer/home/config.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { limitServer } from '../exposed.ts'
+import { httpLimits } from '../limits.ts'
 import { noSchemas } from '../listen.ts'
 import { certificateFor, type DeviceCertificate, isCertified, namesIn } from './certificate.ts'
 import { routeDevices } from './routes.ts'
 
-/** Below the ports that systems give to outgoing connections, one of which could otherwise take the port between two starts. */
+/** The ports to choose from. They are below the ephemeral range, so no outgoing connection takes one between runs. */
 const freePorts = { first: 20_000, count: 12_000, tries: 20 }
 
 /** Throws API_FAILED, CONFIG_INVALID and HOME_INVALID. */
@@ -33,7 +33,7 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
   let certificate = await load(false)
   const secure = Fastify({
     https: certificate.pem,
-    bodyLimit: limits.apiBodyBytesMax,
+    bodyLimit: httpLimits.apiBodyBytesMax,
     routerOptions: { maxParamLength: 1_000 },
     schemaController: noSchemas,
   })
@@ -45,7 +45,7 @@ export async function openDeviceListener(peer: LocalPeer, request: ListenerReque
     isCertified(certificate.x509, name)
   routeDevices(app, { peer, log, isOwnHost })
   const sockets = new Set<{ destroy(): void }>()
-  // Closing has to end those that have not finished the TLS handshake too.
+  // Track raw sockets, so that closing also ends connections that have not finished the TLS handshake.
   secure.server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
   const port = await listenOnOne(app, bound, portsToTry(Number(configuredPort), request))
   return {
@@ -90,7 +90,10 @@ async function listenOnOne(app: FastifyInstance, host: string, ports: readonly n
   throw new Error('no port was given')
 }
 
-/** A host that the configured certificate covers comes first, since the browser then has nothing to warn about. */
+/**
+ * How devices reach the listener. `devices.url` comes first, then the hosts that a configured certificate covers, for
+ * which the browser shows no warning.
+ */
 function reachOf(
   { x509, isSelfSigned }: DeviceCertificate,
   { bound, port, settings }: { bound: string; port: number; settings: Config },

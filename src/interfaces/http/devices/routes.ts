@@ -1,15 +1,15 @@
 // The routes of the listener for paired devices: the page, pairing, and the operations and files that a device's key allows. It knows
 // neither the API token nor the owner's sessions.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { named } from '../../../api/operation.ts'
+import { listOperations } from '../../../api/operation.ts'
 import { operations, type Peer } from '../../../api/operations.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import { describeError, NodeError } from '../../../peer/home/errors.ts'
+import type { Grant } from '../../../peer/access-keys/record.ts'
 import { devicePeer, isForDevices, notForDevices } from '../../../peer/devices/device-peer.ts'
 import { notPaired } from '../../../peer/devices/devices.ts'
 import { deviceError } from '../../../peer/devices/errors.ts'
-import type { Grant } from '../../../peer/access-keys/record.ts'
+import { describeError, NodeError } from '../../../peer/home/errors.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { serveOperations } from '../answers.ts'
 import { eventsPath, serveEvents } from '../events.ts'
@@ -53,13 +53,13 @@ export function routeDevices(app: FastifyInstance, deps: RouteDeps): void {
   servePageFiles(app, { isForDevices: true })
   app.post('/pair', { bodyLimit: pairingBodyBytesMax }, (request, reply) => gate.pair(request, reply))
   app.post(resumePath, { bodyLimit: pairingBodyBytesMax }, (request, reply) => gate.resume(request, reply))
-  const allowed = named(operations).filter(({ operation }) => isForDevices(operation))
+  const allowed = listOperations(operations).filter(({ operation }) => isForDevices(operation))
   serveOperations(app, peerFor, allowed)
   serveEvents(app, peerFor)
   serveFiles(app, peerFor)
 }
 
-/** Another site must not reach the listener, whether by a request of its own or by a DNS name that points here. */
+/** Throws ACCESS_DENIED for a request from another web site, or for a foreign host name (DNS rebinding). */
 function requireOwnOrigin(request: FastifyRequest, { isOwnHost }: RouteDeps): void {
   const { host = '', origin } = request.headers
   const [, ipv6, name = ipv6] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/.exec(host.toLowerCase()) ?? []
@@ -88,11 +88,11 @@ class Gate {
       throw error
     })
     this.#failed.note(request.raw, id, true)
-    return this.#welcome(reply, await this.#open(id, request, reply))
+    return this.#issueCredentials(reply, await this.#open(id, request, reply))
   }
 
   async resume(request: FastifyRequest, reply: FastifyReply): Promise<object> {
-    return this.#welcome(reply, await this.admit(request, reply, 'resume'))
+    return this.#issueCredentials(reply, await this.admit(request, reply, 'resume'))
   }
 
   /** `signal` aborts if the device is revoked while the request is under way. Throws TOKEN_INVALID and LOGINS_LIMITED. */
@@ -121,13 +121,13 @@ class Gate {
     const { grant, release } = await this.#devices.admit(id, revoked)
     if (raw.closed) release()
     raw.once('close', release)
-    // A download cannot carry a message any more, and must not look complete. An event stream ends by itself.
+    // A download in progress cannot report an error, so break its connection. An event stream ends by itself.
     const isStream = request.routeOptions.url === eventsPath
     revoked.signal.addEventListener('abort', () => void (raw.headersSent && !isStream && raw.destroy()))
     return { grant, signal: revoked.signal }
   }
 
-  #welcome(reply: FastifyReply, { grant: { id, name, isReadOnly } }: { grant: Grant }): object {
+  #issueCredentials(reply: FastifyReply, { grant: { id, name, isReadOnly } }: { grant: Grant }): object {
     const secret = this.#devices.secretOf(id)
     if (!secret) throw notPaired()
     const { cookies, pass } = this.#credentials.issue(id, secret)

@@ -1,4 +1,4 @@
-// Lets a peer open the listener for paired devices, whose code is loaded only when it does.
+// Registers the listener for paired devices with a peer. Its code is loaded only when the peer opens it.
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 
 export function serveDevices(peer: LocalPeer): Promise<void> {

@@ -18,9 +18,9 @@ export interface Bytes {
 export type Command = {
   /** A read-only key may not call it. */
   writes?: true
-  /** The least and the most arguments; default: none. */
+  /** The minimum and maximum number of arguments. By default a command takes none. */
   args?: readonly [least: number, most: number]
-  /** As `Options` takes them. Those that only change how the `ipfs` command prints are listed and not read. */
+  /** Space-separated `name` or `name|alias`. Options that only affect what `ipfs` prints are accepted and ignored. */
   options?: string
 } & (
   | { one(call: Call): Promise<object> | object }

@@ -22,7 +22,7 @@ export async function entryOf({ type, name, filename, content }: Part, rules: At
   return { ...common, type: 'symlink', target: await readAll(content, rpcLimits.pathBytesMax, 'the target of a link') }
 }
 
-/** A file name is URL-encoded, unless it cannot be decoded. `..` never leads above the upload. */
+/** Splits a part's file name into a path, URL-decoding it if that is possible. `..` never leads above the upload. */
 export function pathIn(filename: string): string[] {
   const decode = (code: string): string =>
     code === '+' ? ' ' : String.fromCharCode(Number.parseInt(code.slice(1), 16))

@@ -12,7 +12,7 @@ import { provide } from '../../../peer/kubo/writes.ts'
 import { invalid } from '../foreign-call.ts'
 import { type Call, type Command, several } from './command.ts'
 
-/** The release of Kubo whose behavior is followed. Clients choose encodings by it. */
+/** The version of Kubo that this API imitates and reports. Clients choose encodings by it. */
 const kuboVersion = '0.40.1'
 const providerEvent = 4
 

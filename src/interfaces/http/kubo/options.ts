@@ -1,7 +1,7 @@
 // The options of an RPC call, read as Kubo reads them. Unlike Kubo, an option that a command does not know is refused.
 import { invalid } from '../foreign-call.ts'
 
-/** Clients send these with any command. `headers` is an option of kubo-rpc-client that it also puts into the query. */
+/** Options that every command accepts. `headers` is a client option that kubo-rpc-client also puts in the query. */
 const common = 'arg encoding|enc stream-channels timeout api api-auth headers offline repo-dir config-file|c debug|D'
 
 export class Options {
@@ -12,7 +12,7 @@ export class Options {
     const names = `${common} ${known}`.split(/\s+/).map((both) => both.split('|'))
     for (const [given, value] of query) {
       const [name] = names.find((both) => both.includes(given)) ?? []
-      // Neither a malformed name nor any value is repeated: it may be a misplaced secret.
+      // Errors never quote a malformed name or any value, because it may be a misplaced secret.
       if (!name) throw invalid(`${/^[a-z-]{1,30}$/.test(given) ? `option "${given}"` : 'an option'} is not supported`)
       if (name !== 'arg' && this.#values.has(name)) throw invalid(`option "${name}" is given more than once`)
       this.#values.set(name, value)

@@ -1,4 +1,4 @@
-// The pin commands of Kubo's RPC, on the pins of the cluster. All of those are recursive.
+// The pin commands of Kubo's RPC. They operate on the cluster's pins, which are all recursive.
 import { NodeError } from '../../../peer/home/errors.ts'
 import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
@@ -78,7 +78,7 @@ async function* listed(call: Call): AsyncGenerator<{ cid: unknown; label?: strin
   if (call.args.length === 0 && !isDirect) yield* call.deps.peer.pinList({ signal: call.signal })
 }
 
-/** Clients recognize these failures by Kubo's messages. */
+/** Returns the pin at `path`, or throws NOT_PINNED. `message` must be Kubo's own, because clients match on it. */
 async function needPin(
   call: Call,
   path: string,

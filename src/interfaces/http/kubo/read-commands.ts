@@ -85,7 +85,7 @@ export const readCommands: Record<string, Command> = {
   },
 }
 
-/** The range applies to all files together. */
+/** Concatenates the files. `offset` and `length` apply to the concatenation, not to each file. */
 async function cat(call: Call): Promise<Bytes> {
   let skipBytes = call.options.integer('offset') ?? 0
   let leftBytes = call.options.integer('length') ?? Number.POSITIVE_INFINITY

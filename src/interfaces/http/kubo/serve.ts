@@ -17,7 +17,7 @@ import { writeCommands } from './write-commands.ts'
 
 const commands = new Map(Object.entries({ ...readCommands, ...writeCommands, ...pinCommands, ...nodeCommands }))
 
-/** Kubo answers all other failures with 500. */
+/** HTTP statuses by error code. All other errors get 500, as in Kubo. */
 const statuses: Record<string, number> = {
   REQUEST_INVALID: 400,
   TOKEN_INVALID: 401,
@@ -71,7 +71,7 @@ async function* linesOf(values: AsyncIterable<object>): AsyncGenerator<string> {
   for await (const value of values) yield lineOf(value)
 }
 
-/** The status is sent with the first piece, so that an early failure is an ordinary error. */
+/** Streams the pieces. The status waits for the first piece, so that an early failure still gets an error status. */
 async function send(
   { response, signal }: Call,
   headers: Record<string, string>,
@@ -100,7 +100,7 @@ function fail(request: IncomingMessage, response: ServerResponse, error: unknown
   }
 }
 
-/** Other clients would take a clean end for success. */
+/** Whether the client checks the error trailer. Other clients would mistake a cleanly ended response for success. */
 function readsTrailers({ headers }: IncomingMessage): boolean {
   return headers.te === 'trailers' || /^(go-ipfs-cmds|kubo)\//.test(headers['user-agent'] ?? '')
 }
@@ -110,6 +110,7 @@ function sendError(response: ServerResponse, status: number, message: string): v
   response
     .writeHead(status, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) })
     .write(body)
-  // Kubo's client asks to close the connection. If that happened while it still sends, it would report only a broken pipe.
+  // End the response only after the request has ended. Kubo's client sends `Connection: close`, and would report only a
+  // broken pipe if the connection closed during its upload.
   finished(response.req, () => response.end())
 }

@@ -35,16 +35,16 @@ const codecsByName: Record<string, number> = {
   json: codecs.json,
 }
 
-/** The values of the older option `format` that are no codec names. */
+/** Values of the older `format` option that are missing from `codecsByName` or mean another codec there. */
 const formats: Record<string, number> = { v0: codecs.dagPb, protobuf: codecs.dagPb, cbor: codecs.dagCbor }
 
-/** Leaves room for the framing of a leaf. */
+/** The largest chunk size. It leaves room in the block for the leaf's UnixFS framing. */
 const chunkBytesMax = limits.blockBytesMax - 256
-/** A node with more links to long hashes would exceed the size of a block. */
+/** The most links in a file node. With long hashes, more could exceed the block size limit. */
 const linksMax = 16_384
 const progressBytes = 256 * 1024
 
-/** The client applies these before it sends anything, or they only change what it prints. */
+/** Options that are accepted and ignored: the client applies them itself, to its input or to what it prints. */
 const clientOptions =
   'recursive|r hidden|H ignore ignore-rules-path dereference-args dereference-symlinks stdin-name quiet|q quieter|Q'
 

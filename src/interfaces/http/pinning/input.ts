@@ -1,14 +1,14 @@
-// What clients of the Pinning Service API send: pin objects and the filters of a listing. Pure. Throws REQUEST_INVALID.
+// Parses the pin objects and listing filters of the Pinning Service API. Pure. Throws REQUEST_INVALID.
 import { parseRef } from '../../../core/ref.ts'
 import { isObject } from '../../../peer/http-client/check.ts'
-import { contentKey, type PinRequest, type RequestedPin, requestStates } from '../../../peer/kubo/request-record.ts'
+import { contentKey, type RequestedPin, requestStates, type ServiceRequest } from '../../../peer/kubo/request-record.ts'
 import { invalid } from '../foreign-call.ts'
 
 /** The limits of the specification. */
 const most = { nameCharacters: 255, origins: 20, metaEntries: 1_000, cids: 10, results: 1_000 }
 
 export interface Filter {
-  matches(request: PinRequest, content: string): boolean
+  matches(request: ServiceRequest, content: string): boolean
   states: readonly string[]
   limit: number
 }
@@ -39,7 +39,7 @@ export function filterIn(query: URLSearchParams): Filter {
   const afterMs = timeIn(query, 'after') ?? Number.NEGATIVE_INFINITY
   const meta = Object.entries(checkedMeta(objectIn(query.get('meta') ?? '{}', 'meta')))
   const hasName = nameMatcher(query.get('name'), query.get('match') ?? 'exact')
-  const matches = ({ pin, createdMs }: PinRequest, content: string): boolean =>
+  const matches = ({ pin, createdMs }: ServiceRequest, content: string): boolean =>
     createdMs < beforeMs &&
     createdMs > afterMs &&
     (contents.length === 0 || contents.includes(content)) &&
@@ -69,7 +69,7 @@ function objectIn(json: string, what: string): Record<string, unknown> {
     const value: unknown = JSON.parse(json)
     if (isObject(value)) return value
   } catch {
-    // The parser's message would quote the input.
+    // Use the error below, because the parser's message would quote the input.
   }
   throw invalid(`${what} must be a JSON object`)
 }

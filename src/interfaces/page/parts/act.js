@@ -1,14 +1,14 @@
-// A button that does something which takes a moment: it cannot be pressed twice, shows that it works, and says beside it what went
-// wrong, if it did.
+// A button for an asynchronous action. It is disabled and marked as busy while the action runs, and shows the error
+// beside itself if the action fails.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { sentence } from '../words.js'
 
-/** `run` may give a promise. Whatever else it is given goes to the button. */
+/** `run` may return a promise. Other properties are passed to the button. */
 export function Act({ run, children, ...rest }) {
   const [state, set] = useState({})
-  const isThere = useRef(true)
-  useEffect(() => () => (isThere.current = false), [])
+  const isMounted = useRef(true)
+  useEffect(() => () => (isMounted.current = false), [])
   const press = async (event) => {
     event.preventDefault()
     set({ isBusy: true })
@@ -16,7 +16,7 @@ export function Act({ run, children, ...rest }) {
       () => undefined,
       (error) => error,
     )
-    if (isThere.current) set({ failure })
+    if (isMounted.current) set({ failure })
   }
   return html`
     <button ...${rest} aria-busy=${state.isBusy ? 'true' : undefined} disabled=${state.isBusy || rest.disabled} onClick=${press}>

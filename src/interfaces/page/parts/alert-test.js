@@ -1,4 +1,4 @@
-// The button in the settings that tries the alerts, and what came of it.
+// The button in the settings that sends a test alert, and the result for each channel.
 // It does what `potluck alerts test` does.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'

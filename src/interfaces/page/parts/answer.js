@@ -1,5 +1,5 @@
-// The result of one operation as state of a view. It is asked for when the view appears and when the arguments change, and the
-// request is cancelled when the view goes.
+// A hook that provides the result of one operation. It sends the request when the view mounts and when the arguments
+// change, and cancels it when the view unmounts.
 import { useEffect, useState } from 'preact/hooks'
 import { ask } from '../peer.js'
 

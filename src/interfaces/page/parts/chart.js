@@ -1,5 +1,5 @@
-// A figure over time, as a line with what is below it filled. The library is loaded when the first chart is shown. It says the last
-// value in words for those who do not see it.
+// An area chart of a value over time. The library is loaded when the first chart is shown. Screen readers get the
+// latest value as a label.
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
 

@@ -1,11 +1,11 @@
-// A text that people take elsewhere, with a button that copies it. Where a browser refuses that, the text can still be selected: a click
-// into it does.
+// A read-only text field with a Copy button. A click selects the text, so that the user can copy it by hand if the
+// browser denies access to the clipboard.
 import { html } from 'htm/preact'
 import { useRef } from 'preact/hooks'
 import { Act } from './act.js'
 import { say } from './notice.js'
 
-/** `what` is what it is called in the notice, such as `Link`. */
+/** `what` names the text in the label and the confirmation, such as `Link`. */
 export function Copy({ text, what }) {
   const input = useRef()
   const copy = async () => {

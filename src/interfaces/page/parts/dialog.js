@@ -1,14 +1,14 @@
-// A question or a form over the page: the dialog of the browser, which keeps the keyboard inside, closes with Escape and is told to
-// screen readers. It is open as long as it is drawn.
+// A modal dialog, which is open as long as it is rendered. It uses the native element, which traps the keyboard focus,
+// closes with Escape and is announced by screen readers.
 import { html } from 'htm/preact'
 import { useId, useLayoutEffect, useRef } from 'preact/hooks'
 import { Icon } from './icon.js'
 
-/** `onClose` has to stop drawing it. A `wide` one is for content, and not for a question. */
+/** `onClose` must unmount the dialog. Use `wide` for content such as previews. */
 export function Dialog({ title, onClose, wide, children }) {
   const dialog = useRef()
   const id = useId()
-  // An ordinary effect ends a frame later, and would take the focus from where the user has put it by then.
+  // A layout effect, because the cleanup of `useEffect` runs a frame later and could then steal the user's focus.
   useLayoutEffect(() => {
     const { current } = dialog
     const before = document.activeElement
@@ -18,14 +18,14 @@ export function Dialog({ title, onClose, wide, children }) {
       before?.focus?.()
     }
   }, [])
-  // A click beside it is one on the dialog itself: all that is in it lies in the inner part.
-  const beside = (event) => event.target === dialog.current && onClose()
+  // Only a click on the backdrop has the dialog element as its target, because all content is in the inner element.
+  const closeOnBackdrop = (event) => event.target === dialog.current && onClose()
   const cancel = (event) => {
     event.preventDefault()
     onClose()
   }
   return html`
-    <dialog ref=${dialog} class=${wide ? 'wide' : ''} aria-labelledby=${id} onMouseDown=${beside} onCancel=${cancel}>
+    <dialog ref=${dialog} class=${wide ? 'wide' : ''} aria-labelledby=${id} onMouseDown=${closeOnBackdrop} onCancel=${cancel}>
       <div class="inside">
         <header>
           <h2 id=${id}>${title}</h2>

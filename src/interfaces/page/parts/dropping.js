@@ -1,5 +1,5 @@
-// Files can be dropped on every view: on a link to a folder they go into that folder, elsewhere into the one that is shown. While they are
-// held over the page it says where they would go, or where else to drop them.
+// Uploads by drag and drop, in every view. Files dropped on a link to a folder are added to that folder, and otherwise
+// to the open one. During the drag, a hint shows the destination, or where to drop them instead.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { placeOf } from '../place.js'
@@ -11,7 +11,7 @@ const nowhere = 'Drop files on a folder, or open it first'
 export function Dropping() {
   const [text, set] = useState()
   useEffect(() => {
-    // Pictures of the page itself can be dragged too.
+    // Ignore drags that start within the page, such as of a thumbnail.
     let isOwn = false
     const listeners = {
       dragstart: () => (isOwn = true),
@@ -21,7 +21,7 @@ export function Dropping() {
         const names = folderUnder(event)
         set(names ? `Add to ${names.join(' / ')}` : nowhere)
       },
-      // It tells of each element that is left, and of none when that was the page.
+      // This fires for every element. `relatedTarget` is null only when the pointer leaves the page.
       dragleave: ({ relatedTarget }) => relatedTarget ?? set(undefined),
       drop: (event) => {
         set(undefined)
@@ -41,7 +41,7 @@ export function Dropping() {
 
 const hasFiles = ({ dataTransfer }) => dataTransfer.types.includes('Files')
 
-/** The names of a folder and of the place in it; undefined if neither a link to one is there nor one is open. */
+/** The drop destination as `[folder, ...path]`, from the link under the pointer or else the open folder, if any. */
 function folderUnder({ target }) {
   const addresses = [target.closest?.('a')?.hash, location.hash]
   const places = addresses.map((address) => placeOf(address ?? '').names)

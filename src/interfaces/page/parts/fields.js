@@ -1,4 +1,4 @@
-// Form controls with a label and an explanation, large enough for a finger. The whole row of a choice is its target.
+// Form controls with a label and a hint, sized for touch. The whole row of a checkbox or radio button is clickable.
 import { html } from 'htm/preact'
 import { useId } from 'preact/hooks'
 
@@ -53,7 +53,7 @@ export function Choice({ legend, options, value, onChange }) {
 }
 
 /**
- * Enter presses its first button that has no `type`.
+ * A form that never navigates. The Enter key activates its first button that has no `type`.
  * @param {{ children: unknown }} props
  */
 export const Form = ({ children }) =>

@@ -1,4 +1,4 @@
-// How a folder is doing, in two words and a colour. What it lacks, and why, is told elsewhere: this is for lists.
+// The state of a folder as a short coloured badge for lists. The folder's own view gives the details and reasons.
 import { html } from 'htm/preact'
 import { useLive } from '../live.js'
 import { isAway } from './members.js'
@@ -11,7 +11,7 @@ const states = {
   conflicts: ['care', 'Two versions'],
 }
 
-/** Nothing is being copied if only machines that are away lack something, or if no other is here. */
+/** The badge to show instead of "Copying" if only offline machines are behind, or if no other machine is online. */
 function withoutTransfer({ why, behind }, members) {
   const isAbsent = ({ peerId }) => members.some((member) => member.peerId === peerId && isAway(member))
   if (!why && behind.length > 0 && behind.every(isAbsent)) return ['calm', 'Up to date here']

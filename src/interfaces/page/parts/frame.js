@@ -1,4 +1,4 @@
-// The frame around all views: the way to each, the name of this machine, and a line when the peer cannot be reached.
+// The frame around all views: the navigation, the name of this machine, and a banner when the peer is unreachable.
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { useDevice, useLive } from '../live.js'
@@ -16,7 +16,7 @@ export function Frame({ views, view, children }) {
   const last = useRef(view)
   useEffect(() => {
     document.title = view.name === 'home' ? 'potluck' : `${view.title} · potluck`
-    // Who goes on with the keyboard or a screen reader begins at the new view, and not at the link that led there.
+    // Move the focus to the new view, so that keyboard and screen reader users do not stay on the navigation link.
     if (last.current !== view) main.current.focus({ preventScroll: true })
     last.current = view
   }, [view])
@@ -55,7 +55,7 @@ function skip(event, main) {
   main.current.focus()
 }
 
-/** Nothing while all is well. */
+/** Shows a banner if the connection is lost or the peer was updated. */
 function Connection() {
   const link = useLive((live) => live.link)
   const isOutdated = useLive((live) => live.isOutdated)

@@ -1,5 +1,5 @@
-// Says that the cluster has private folders which this machine cannot read, and how to get them. Without it the cluster looks empty,
-// and people add the folder a second time.
+// A banner that reports private folders which this machine cannot read, and how to get access. Without the banner the
+// cluster looks empty, and users add the same folder a second time.
 import { html } from 'htm/preact'
 import { useEffect } from 'preact/hooks'
 import { useNow } from '../live.js'
@@ -8,7 +8,7 @@ import { useAnswer } from './answer.js'
 
 /** @typedef {import('../../../api/folder-access.ts').HiddenFolder} HiddenFolder */
 
-/** No event reports a grant. */
+/** The polling interval. The peer sends no event when access is granted. */
 const pollMs = 5_000
 
 /** @param {HiddenFolder[]} hidden */

@@ -1,4 +1,4 @@
-// Small pictures beside words, drawn with one stroke on a grid of 24. They say nothing that the words do not: screen readers skip them.
+// Line icons, each a single SVG path on a 24 by 24 grid. They are decorative, so screen readers skip them.
 import { html } from 'htm/preact'
 
 const paths = {

@@ -1,5 +1,5 @@
-// A list of any length that draws the rows that are on the screen. All rows have the same height. The page scrolls as a whole, as it
-// does with short lists.
+// A virtualized list, which renders only the rows near the viewport. All rows have the same height. It scrolls with the
+// page, like an ordinary list.
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
@@ -14,25 +14,25 @@ const px = (length) => `${length}px`
 /** The range of the `count` rows of the element in `list` that are on the screen, or at most `beyond` rows from it. */
 export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
   const [[first, last], set] = useState([0, 0])
-  // It ends with the list: another effect ends a frame later, when there may be a scroll and no list.
+  // A layout effect, because the cleanup of `useEffect` runs a frame late, when a scroll event could find no list.
   useLayoutEffect(() => {
     if (height === 0) return
-    const look = () => {
+    const measure = () => {
       const { top } = list.current.getBoundingClientRect()
       const from = Math.max(0, Math.floor(-top / height) - beyond)
       const to = Math.max(1, Math.ceil((innerHeight - top) / height)) + beyond
       set((now) => (now[0] === from && now[1] === to ? now : [from, to]))
     }
-    look()
+    measure()
     // The list also moves when something above it appears or disappears.
-    const observer = new ResizeObserver(look)
+    const observer = new ResizeObserver(measure)
     observer.observe(document.body)
-    addEventListener('scroll', look, { passive: true })
-    addEventListener('resize', look)
+    addEventListener('scroll', measure, { passive: true })
+    addEventListener('resize', measure)
     return () => {
       observer.disconnect()
-      removeEventListener('scroll', look)
-      removeEventListener('resize', look)
+      removeEventListener('scroll', measure)
+      removeEventListener('resize', measure)
     }
   }, [height])
   const isNearEnd = last > 0 && last + nearRows >= count
@@ -42,7 +42,7 @@ export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
   return [Math.min(first, count), last]
 }
 
-/** `row(item)` gives what is in a list item; `label` is for screen readers. */
+/** `row(item)` renders the content of a list item; `label` is for screen readers. */
 export function LongList({ items, row, keyOf, height, label, onNearEnd }) {
   const list = useRef()
   const [first, last] = useVisibleRows(list, { height, count: items.length, beyond, onNearEnd })

@@ -7,13 +7,13 @@ import { sizeText } from '../words.js'
 /** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
 
 /**
- * In the order of their names, so that each keeps its colour.
+ * The zones, sorted by name so that each keeps its colour.
  * @param {MemberInfo[]} members
  */
 export const zonesOf = (members) => [...new Set(members.map(({ zone }) => zone))].sort()
 
 /**
- * What people call it, or the end of its key.
+ * The machine's name, or else the end of its peer ID.
  * @param {{ name?: string | undefined, peerId: string }} member
  */
 export const nameOf = ({ name, peerId }) => name ?? `machine ${peerId.slice(-6)}`
@@ -22,7 +22,7 @@ export const nameOf = ({ name, peerId }) => name ?? `machine ${peerId.slice(-6)}
 export const isAway = ({ liveness }) => liveness === 'dead'
 
 /**
- * Releases before 0.4.0 report only what they keep for others.
+ * Describes a member's used and free space. Before potluck 0.4.0, members report only what they keep for others.
  * @param {MemberInfo} member
  */
 export function spaceText(member) {
@@ -37,6 +37,6 @@ export function SpaceBar({ member }) {
   const held = member.stored ?? member.used
   if (held === null || member.capacity === 0) return null
   const total = held + freeBytes(member) || 1
-  // A little must look different from nothing.
+  // Fill at least 1% of the bar, so that a small amount is visible.
   return html`<progress aria-hidden="true" max=${total} value=${held && Math.max(held, total / 100)}></progress>`
 }

@@ -1,4 +1,4 @@
-// Messages of the peer, which are written for the command line too. The commands that they quote are set as code; all of it stays text.
+// Renders the peer's messages, which the CLI also uses. Quoted commands are styled as code; nothing is parsed as HTML.
 import { html } from 'htm/preact'
 import { sentence } from '../words.js'
 

@@ -11,7 +11,7 @@ export function NameDialog({ title, action, initial = '', run, onClose }) {
     if (!field.current) return
     field.current.value = initial
     field.current.focus()
-    // Typing then keeps the extension.
+    // Select the name without its extension, so that typing keeps the extension.
     field.current.setSelectionRange(0, initial.lastIndexOf('.') > 0 ? initial.lastIndexOf('.') : initial.length)
   }, [])
   const submit = async () => {

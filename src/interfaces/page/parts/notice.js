@@ -1,5 +1,5 @@
-// Short messages at the edge of the page, for what was done elsewhere than where somebody looks. They go by themselves; what went wrong
-// stays until it was read.
+// Toast notifications at the edge of the page, for results that the user might not otherwise see. They disappear
+// automatically, except for errors, which stay until they are dismissed.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { after } from '../clock.js'
@@ -20,14 +20,14 @@ function set(next) {
 
 const dismiss = (id) => set(notices.filter((one) => one.id !== id))
 
-/** `action` is `{ text, run }`, such as a way back. */
+/** Shows a notice. `action` is an optional button `{ text, run }`, such as Undo. */
 export function say(text, { action } = {}) {
   const id = ++count
   set([...notices, { id, text, action }].slice(-shownMost))
   after(action ? actionShownMs : shownMs, () => dismiss(id))
 }
 
-/** Once, also if several parts of a view cannot go on for the same reason. */
+/** Shows an error. It replaces a notice with the same text, since several requests may fail for one reason. */
 export function sayWrong({ message: text }) {
   const others = notices.filter((one) => one.text !== text)
   set([...others, { id: ++count, text, isWrong: true }].slice(-shownMost))

@@ -14,7 +14,7 @@ export function useOtherFolders() {
   const [known, setKnown] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
   const now = useNow(pollMs)
   useEffect(() => {
-    // While the peer is away, the frame says so.
+    // Errors are ignored: `Frame` already shows a banner while the peer is unreachable.
     ask('folder/ls').then(setKnown, () => {})
   }, [open?.length, now])
   return known
@@ -23,7 +23,8 @@ export function useOtherFolders() {
 }
 
 /**
- * For operations that refuse an ambiguous name: the ID of the folder that the page shows under this name, if it needs one.
+ * Returns the ID of the folder that the page shows as `name` if several folders have that name, and otherwise the
+ * name. Some operations refuse an ambiguous name.
  * @param {string} name
  */
 export async function exactName(name) {

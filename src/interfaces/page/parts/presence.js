@@ -23,20 +23,21 @@ export const presenceText = ({ presence }) =>
   presence === 'always' ? 'always on' : presence === 'sometimes' ? 'on sometimes' : 'presence not set'
 
 /**
- * `seen 3 minutes ago`; empty if that is not known.
+ * `last seen 3 minutes ago`; empty if that is not known.
  * @param {MemberInfo} member
  * @param {number} nowMs
  */
 export const seenText = ({ lastSeen }, nowMs) => (lastSeen ? `last seen ${agoText(lastSeen, nowMs)}` : '')
 
-/** True if the cluster has other machines and none is here. @param {MemberInfo[]} members */
+/** True if the cluster has other machines and all are offline. @param {MemberInfo[]} members */
 export function isAlone(members) {
   const others = members.filter(({ self, state }) => !self && state !== 'left')
   return others.length > 0 && others.every(isAway)
 }
 
 /**
- * True for a machine that is away although it is not known to sleep. A laptop that reaches nobody cannot tell who has gone.
+ * True for an offline machine that is not a sleeper. Always false on a sleeper that reaches no other machine, since
+ * its own network may be down.
  * @param {MemberInfo} member
  * @param {MemberInfo[]} members
  */

@@ -1,5 +1,5 @@
-// What is in a file, as far as a browser can show it: pictures, videos, sound, PDF and text. Long files are loaded by ranges, and
-// photos as large thumbnails; what cannot be shown can be downloaded.
+// Previews of pictures, videos, audio, PDF and text. Long files are loaded with range requests, and photos as large
+// thumbnails. Other files can only be downloaded.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'
@@ -9,7 +9,7 @@ import { sentence } from '../words.js'
 import { Icon } from './icon.js'
 import { mayHaveThumbnail } from './thumbnail.js'
 
-/** A thumbnail of a GIF would not move. */
+/** GIFs are excluded, because a thumbnail would lose the animation. */
 export const isPreviewedAsThumbnail = (name) => mayHaveThumbnail(name) && !/\.gif$/i.test(name)
 
 /** `file` is `{ folder, path, cid, name }`. */
@@ -44,14 +44,14 @@ function Media({ file }) {
   return html`<div class="preview sound"><${Icon} name="sound" size=${48} /><audio src=${src} controls onError=${fail}></audio></div>`
 }
 
-/** Once the user has asked for an original, other photos without a thumbnail are shown that way too, until the page is reloaded. */
+/** Set by "Show the original". Until the page is reloaded, any photo whose thumbnail fails then shows its original. */
 let acceptsOriginals = false
 
 function Photo({ file }) {
   const [failure, setFailure] = useFailure()
   const [showsOriginal, setShowsOriginal] = useState(acceptsOriginals)
   const src = addressOf(file, { size: 'large' })
-  // An image does not say why it failed.
+  // The error event of an image has no reason, so request one byte to get the peer's message.
   const explain = () =>
     load(src, { most: 1 }).then(
       () => setFailure('the preview could not be loaded'),

@@ -26,7 +26,7 @@ export function useRole() {
 }
 
 /**
- * Nothing on an admin. `action` completes "Only an admin can".
+ * Explains a disabled control, unless this machine is an admin. `action` completes "Only an admin can".
  * @param {{ action: string }} props
  */
 export function AdminOnly({ action }) {

@@ -2,7 +2,7 @@
 import { useRef } from 'preact/hooks'
 
 const distanceMin = 56
-/** Dragging along the bottom of a player seeks. */
+/** The height of a media player's controls, in pixels. A drag there seeks, and is not a swipe. */
 const controlsHeight = 72
 
 /**

@@ -1,7 +1,7 @@
-// Keeps small thumbnails in the browser's cache storage, because Chrome's own cache takes nothing after a certificate warning. It keeps
-// only what that cache would, so never those of private folders.
+// Keeps small thumbnails in the browser's cache storage, because Chrome disables its HTTP cache after a certificate
+// warning. Only responses marked `immutable` are kept, which excludes the thumbnails of private folders.
 
-/** At about 15 kB each. The oldest beyond this go when the page is next opened. */
+/** Cached thumbnails, at about 15 kB each. The oldest beyond this number are deleted when the page is next opened. */
 const keptMax = 4_000
 /** @type {Promise<Cache | undefined> | undefined} */
 let opened

@@ -37,7 +37,7 @@ export function thumbnailAddress({ name, path, entry }, size) {
 }
 
 /**
- * For the row of a list.
+ * A small thumbnail or icon for a row of the file list.
  * @param {Place} place
  */
 export function Thumbnail(place) {
@@ -117,7 +117,7 @@ function enqueue(start) {
 function release(start) {
   waiting.delete(start)
   loading.delete(start)
-  // Later, so that tiles that are removed together do not start each other.
+  // Deferred, so that removing many tiles at once starts no requests for tiles that are about to be removed.
   queueMicrotask(advance)
 }
 

@@ -55,7 +55,10 @@ function Outcomes({ queue }) {
   `
 }
 
-/** Asks first if a folder keeps no earlier versions. The period is read at the click, since it can change during an upload. */
+/**
+ * The button that replaces existing files with the uploads that were renamed. It asks for confirmation if a folder
+ * keeps no earlier versions. The retention period is read on each click, since it can change during an upload.
+ */
 function Replace({ queue }) {
   const [lostCount, setLostCount] = useState(0)
   const close = () => setLostCount(0)
@@ -80,7 +83,7 @@ function Replace({ queue }) {
 
 function Failures({ failed, onRetry }) {
   const { upload, why } = failed.at(-1)
-  // Another try would fail too, and the message already quotes the name.
+  // For invalid names, omit the retry button, which cannot help, and the path, which the message already quotes.
   const areNamesInvalid = failed.every(({ code }) => code === 'NAME_INVALID')
   const lines = failed.slice(0, listedMost + 1).map((one) => [one.upload.path, one.why === why ? '' : one.why])
   return html`

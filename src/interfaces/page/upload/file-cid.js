@@ -1,5 +1,5 @@
-// The CID that a shared directory gives a file (the profile unixfs-v1-2025): raw leaves of 1 MiB below a balanced tree of dag-pb
-// nodes. The peer computes it again from the bytes that arrive.
+// Computes in the browser the CID that a file would get in a shared directory (profile unixfs-v1-2025): raw leaves of 1
+// MiB below a balanced tree of dag-pb nodes. The peer recomputes it from the uploaded bytes.
 import { sha256 } from './sha256.js'
 
 /** @typedef {{ cid: number[], size: number, dagSize: number }} Part */

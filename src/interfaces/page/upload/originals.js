@@ -1,4 +1,5 @@
-// Phones hand a page converted or stripped copies of photos, and a page can neither prevent nor detect that. Pure.
+// The warning that a phone may convert photos or strip their metadata before an upload, which a web page can neither
+// prevent nor detect. Pure.
 
 const advice = {
   ios: 'An iPhone or iPad may upload a converted copy of a photo or video, and only the still picture of a Live Photo. For originals, choose "Export Unmodified Original" in Photos, save to Files, and add them here with "Choose Files".',
@@ -12,7 +13,7 @@ const advice = {
  * @returns {string | undefined}
  */
 export function originalsWarning({ userAgent, maxTouchPoints }) {
-  // An iPad calls itself a Mac.
+  // An iPad sends the user agent of a Mac, but has a touch screen.
   const isIos = /iPhone|iPad|iPod/.test(userAgent) || (userAgent.includes('Macintosh') && maxTouchPoints > 1)
   const system = isIos ? 'ios' : userAgent.includes('Android') ? 'android' : undefined
   return system && `Keep the originals until you have checked the uploads. ${advice[system]}`

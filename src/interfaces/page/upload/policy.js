@@ -5,16 +5,16 @@
 export const uploadLimits = {
   /** A browser has six connections to the peer, and the page needs some for itself. */
   parallelFiles: 3,
-  /** Reduced to the minimum if a proxy refuses it. */
+  /** The size of one upload request. It drops to `requestBytesMin` if a proxy refuses it. */
   requestBytes: 32 * 2 ** 20,
   requestBytesMin: 2 ** 20,
-  /** After so many requests in a row of which nothing was kept, their size is taken to be the cause. */
+  /** After this many consecutive requests without progress, the request size is assumed to be too large. */
   vainWritesMax: 3,
   /** Files that have been sent wait this long for others, so that they share one change of the folder. */
   gatherMs: 3_000,
-  /** Sending pauses while so many wait: the peer keeps at most 1,000 unfinished uploads. */
+  /** Sending pauses while this many sent files await a commit: the peer keeps at most 1,000 unfinished uploads. */
   finishedTogether: 200,
-  /** About an hour without any progress. */
+  /** Consecutive failures before an upload is abandoned: about an hour without progress. */
   failuresMax: 720,
   /** How often a file is sent again because the peer lost or rejected its content. */
   restartsMax: 2,
@@ -31,7 +31,7 @@ const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADAB
 export function reactionTo({ status, code }, failures) {
   if (status === 401 || status === 403) return 'stop'
   if (code !== undefined && ofOneFile.includes(code)) return 'skip'
-  // Without a code, the answer is a proxy's.
+  // A failure without a code comes from a proxy or from the network.
   const isTemporary = code === undefined ? [0, 408, 429, 502, 503, 504].includes(status) : temporary.includes(code)
   return isTemporary && failures < uploadLimits.failuresMax ? 'retry' : 'stop'
 }

@@ -66,19 +66,19 @@ export class UploadQueue {
     this.#advance()
   }
 
-  /** The peer keeps what it has received for a day. */
+  /** Aborts all requests. The peer keeps partial uploads for a day, so they can be resumed. */
   stop() {
     this.#stop.abort()
   }
 
-  /** The renamed files that could replace an older one instead: no other file of this run wanted their name. */
+  /** The uploads that were renamed because their name was taken. Empty if any of them collided with another upload. */
   replaceable() {
     const byPath = groupBy(this.placed, ({ upload, file }) => `${upload.folder}/${file}`)
     const renamed = this.placed.filter(({ outcome }) => outcome === 'renamed')
     return renamed.every(({ upload, file }) => byPath.get(`${upload.folder}/${file}`)?.length === 1) ? renamed : []
   }
 
-  /** Nothing is sent again: the peer finds the content under the numbered name. */
+  /** Gives renamed uploads their original names, replacing the files there. The peer already has the content. */
   async replaceOlder() {
     for (const [name, all] of groupBy(this.replaceable(), ({ upload }) => upload.folder))
       for (let at = 0; at < all.length; at += uploadLimits.finishedTogether) {
@@ -154,7 +154,7 @@ export class UploadQueue {
    */
   #settle(upload, { placed, failed }, wasRepeated) {
     if (placed) {
-      // The first request added it, and its answer was lost.
+      // A retry reports `skipped` for a file that the first request added before its response was lost.
       const isOwn = wasRepeated && upload.wasSent && placed.outcome === 'skipped'
       this.placed.push({ ...placed, upload, outcome: isOwn ? 'added' : placed.outcome })
     } else if (

@@ -47,7 +47,7 @@ export async function transfer(upload, context) {
     onConnection(true)
     for (let offset = start; ; ) {
       if (offset > furthest) attempts.failures = vainWrites = 0
-      // A proxy that refuses a large body may close the connection before its answer can be read.
+      // Without progress, use smaller requests: a proxy may refuse a large body by just closing the connection.
       if (vainWrites++ >= uploadLimits.vainWritesMax) requestBytes = uploadLimits.requestBytesMin
       furthest = Math.max(furthest, offset)
       onProgress(offset, false)
@@ -59,7 +59,7 @@ export async function transfer(upload, context) {
       const answer = await post(`write?${query}`, body, { signal, attempts, onSent }).catch((failure) =>
         explain(failure, body),
       )
-      // Another request for the same content got there first.
+      // The offsets differ if another request is writing the same content. The retry asks for the current offset.
       if (answer.offset !== offset + body.size) throw { status: 0, message: 'the upload makes no progress' }
       offset = answer.offset
     }
@@ -92,7 +92,7 @@ export function finish(name, uploads, context) {
     return { file: path, cid, size: file.size, modifiedMs: Math.round(file.lastModified), anyName }
   })
   return withRetries(context, async (attempts) => {
-    // The peer writes a whole batch to its disk before it answers.
+    // Start with a longer timeout, because the peer writes the whole batch to disk before it responds.
     attempts.stalls = Math.max(attempts.stalls, 2)
     const { results } = await post('finish', JSON.stringify({ name, files, replace }), { signal, attempts })
     context.onConnection(true)
@@ -118,7 +118,7 @@ async function withRetries({ signal, onConnection }, work) {
 }
 
 /**
- * Only XMLHttpRequest reports how much has been sent.
+ * Sends one request, and aborts it if it stalls. Uses XMLHttpRequest, because `fetch` reports no upload progress.
  * @param {string} operation
  * @param {string | Blob} body
  * @param {{ signal: AbortSignal, attempts: Attempts, onSent?: (bytes: number) => void }} options

@@ -1,5 +1,5 @@
-// What has happened, in sentences, newest first and by the day. The peer makes the sentences, so that `potluck activity` says the same;
-// here they get a place and a way to what they are about.
+// The activity log, newest first and grouped by day. The peer provides the sentences, so that they match
+// `potluck activity`. Entries about a folder link to it.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { groupBy } from '../group-by.js'

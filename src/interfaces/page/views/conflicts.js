@@ -1,5 +1,5 @@
-// Files that two machines changed without knowing of each other: both versions side by side, and the choice. What is not kept stays
-// among the versions, if the folder keeps any.
+// Files that two machines edited concurrently. A dialog shows both versions side by side and asks which to keep. The
+// other stays in the history, if the folder keeps earlier versions.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

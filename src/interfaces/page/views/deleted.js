@@ -1,4 +1,4 @@
-// What was deleted in a folder and can be had again, newest first. It stays for as long as the folder keeps versions.
+// The deleted files of a folder, newest first. They can be restored for as long as the folder keeps versions.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { runBatch } from '../batch.js'

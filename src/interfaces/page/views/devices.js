@@ -15,7 +15,7 @@ import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
 export function Devices() {
   const [{ keys, failure }, set] = useState(/** @type {{ keys?: Key[], failure?: Error }} */ ({}))
   const [dialog, open] = useState(/** @type {'pair' | 'key' | Key | undefined} */ (undefined))
-  // No event reports a new key, and somebody who shows a code waits for one.
+  // No event reports a new key, so poll. Poll faster while the user waits for a device to pair.
   const now = useNow(dialog === 'pair' ? 1_000 : 10_000)
   const load = () =>
     ask('key/ls').then(

@@ -22,7 +22,7 @@ const described = (/** @type {string[]} */ paths) =>
 const wasOrWere = (/** @type {string[]} */ paths) => `${described(paths)} ${paths.length === 1 ? 'was' : 'were'}`
 
 /**
- * The actions take the names of entries. `dialog` has to be drawn, and `onDone` is awaited after every change.
+ * The actions take entry names. The caller must render the returned `dialog`. `onDone` is awaited after each change.
  * @param {{ name: string, path: string[], keepMs: number | undefined, onDone: () => Promise<void> }} place
  */
 export function useFileActions({ name, path, keepMs, onDone }) {

@@ -1,4 +1,4 @@
-// The entries of a directory as a list or a grid, selecting several of them, and the viewer for the one that the address names.
+// Shows a directory's entries as a list or a grid, with multiple selection, and opens the viewer for the URL's file.
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useNow } from '../live.js'
@@ -77,7 +77,7 @@ export function FileList({ name, path, listing: { entries, total, keepMs }, page
 }
 
 /**
- * `selected` is undefined while the user is not selecting. Ctrl+A selects all, and Escape ends it.
+ * `selected` is undefined outside selection mode. In that mode, Ctrl+A selects all and Escape leaves the mode.
  * @param {Entry[]} entries
  * @param {Pager} pager
  */

@@ -62,7 +62,7 @@ export function SelectionActions({ actions, ...selection }) {
   `
 }
 
-/** The names travel in the address, and nginx accepts 8 KB by default. */
+/** The total length of the file names in one download URL. By default, nginx limits a URL to 8 KB. */
 const namesLengthMax = 6_000
 
 /** @param {Chosen} props */

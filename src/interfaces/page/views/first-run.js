@@ -59,7 +59,7 @@ export function FirstRun({ step, onChange, ...live }) {
 
 /** @param {StepProps} props */
 function NameStep({ status, members, next }) {
-  // Nothing is chosen for the user.
+  // Presence has no default, so that only the user's own choice is saved.
   const [presence, setPresence] = useState(/** @type {string} */ (members.find(({ self }) => self)?.presence ?? ''))
   const [name, setName] = useState(status.name ?? '')
   const save = async () => {
@@ -100,7 +100,7 @@ function ClusterStep({ members, next }) {
       <${JoinForm} onTried=${reload} onJoined=${next}>
         <button type="button" onClick=${() => setWay('')}>I have no invite</button>
       <//>`
-  // An invite is accepted even if its machines do not answer.
+  // Bootstrap addresses without other members mean that an invite was accepted, but its machines have not responded.
   const first = settings?.bootstrap.length
     ? {
         icon: 'clock',

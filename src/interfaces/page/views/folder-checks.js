@@ -14,7 +14,7 @@ import { agoText, counted } from '../words.js'
 const rowsMost = 50
 
 /** @param {{ folder: import('../../../api/folders.ts').FolderInfo }} props */
-export function FolderChecks({ folder: { name, lastScan, warnings = [], localChanges = [], held } }) {
+export function FolderChecks({ folder: { name, lastScan, warnings = [], localChanges = [], systemFiles = [], held } }) {
   const now = useNow()
   const [isReverting, setReverting] = useState(false)
   const [isAccepting, setAccepting] = useState(false)
@@ -26,6 +26,7 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     <div class="facts">
       <span class="quiet">${lastScan ? `Last checked ${agoText(Date.parse(lastScan), now)}` : 'Not checked yet'}</span>
       <${Act} class="plain" run=${scan}>Check now<//>
+      ${systemFiles.length > 0 && html`<${SystemFiles} patterns=${systemFiles} />`}
     </div>
     ${
       held &&
@@ -50,12 +51,26 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     ${
       warnings.length > 0 &&
       html`<details class="banner">
-        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not carried over`}</summary>
+        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules') || losses.includes('evicted') || losses.includes('left behind') || losses.includes('ignored before')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not carried over`}</summary>
         <${Findings} findings=${warnings} />
       </details>`
     }
     ${isReverting && html`<${RevertDialog} name=${name} onClose=${() => setReverting(false)} />`}
   `
+}
+
+/** @param {{ patterns: readonly string[] }} props */
+function SystemFiles({ patterns }) {
+  const [isShown, setShown] = useState(false)
+  return html`
+    <button class="plain" onClick=${() => setShown(true)}>System files</button>
+    ${
+      isShown &&
+      html`<${Dialog} title="System files are left out" onClose=${() => setShown(false)}>
+        <p class="wraps">${patterns.join(', ')}</p>
+        <p>To share one, put a line such as <code>!Thumbs.db</code> in the folder's <code>.potluckignore</code>.</p>
+      <//>`
+    }`
 }
 
 /** @param {import('../../../api/folder-held.ts').HeldInfo} held */
@@ -88,7 +103,7 @@ export function Findings({ findings, total = findings.length }) {
 }
 
 /**
- * The result stays until it is dismissed, because nothing else says where the local files went.
+ * Confirms a revert. Its result stays until dismissed, because nothing else says where the local files were moved.
  * @param {{ name: string, onClose: () => void }} props
  */
 function RevertDialog({ name, onClose }) {

@@ -20,13 +20,32 @@ import { LeanOption, Selection } from './folder-selection.js'
 const usePath = () => useState(/** @type {string | undefined} */ (undefined))
 
 /**
- * Where a folder of this name goes when `path` is chosen: into it, unless it has that name already.
+ * The directory for a folder: `path` itself if it already has the folder's name, and otherwise a subdirectory of it.
  * @param {string} path
  * @param {string} name
  */
 function placeFor(path, name) {
   if (lastName(path) === lastName(name)) return path
   return path.replace(/[/\\]$/, '') + (path.startsWith('/') ? '/' : '\\') + lastName(name)
+}
+
+/**
+ * `attempt` runs an action. If that would download files from a cloud, `question` is the dialog to show instead.
+ * @param {() => void} onClose
+ */
+function useDownloadConsent(onClose) {
+  const [question, setQuestion] = useState(/** @type {import('preact').ComponentChild} */ (undefined))
+  /** @param {(download: boolean) => Promise<unknown>} action */
+  const attempt = (action) =>
+    action(false).catch((error) => {
+      if (error.code !== 'DOWNLOAD_NEEDED') throw error
+      setQuestion(html`
+        <${Dialog} key="download" title="Download from the cloud?" onClose=${onClose}>
+          <p class="wraps">${sentence(error.message)}</p>
+          <div class="buttons"><button class="main" onClick=${onClose}>Cancel</button><${Act} run=${() => action(true)}>Download<//></div>
+        <//>`)
+    })
+  return { question, attempt }
 }
 
 /** @param {Outcomes} props */
@@ -38,20 +57,25 @@ export function ShareDialog({ onDone, onClose }) {
   const [warning, setWarning] = useState({ name: '', advice: '' })
   const [lean, setLean] = useState(false)
   const [shared, setShared] = useState('')
+  const { question, attempt } = useDownloadConsent(onClose)
   if (shared) return html`<${RecoveryKeyDialog} name=${shared} onClose=${() => onDone(shared)} />`
+  if (question) return question
   const folderName = name.trim() || lastName(path ?? '')
   const isWarned = warning.advice !== '' && warning.name === folderName
   const share = async () => {
     const hidden = isWarned ? [] : await ask('folder/hidden', { name: folderName })
     if (hidden.length > 0) return setWarning({ name: folderName, advice: accessAdvice(hidden) })
-    const result = await ask('folder/share', {
-      path,
-      name: name.trim() || undefined,
-      private: isPrivate,
-      lean,
-      yes: isWarned,
+    await attempt(async (download) => {
+      const result = await ask('folder/share', {
+        path,
+        name: name.trim() || undefined,
+        private: isPrivate,
+        lean,
+        yes: isWarned,
+        download,
+      })
+      ;(isPrivate ? setShared : onDone)(result.name)
     })
-    ;(isPrivate ? setShared : onDone)(result.name)
   }
   if (isWarned)
     return html`
@@ -88,7 +112,12 @@ function OpenDialog({ name, id = name, onDone, onClose }) {
   const [only, setOnly] = useState(/** @type {string[] | undefined} */ (undefined))
   const [lean, setLean] = useState(false)
   const path = parent && placeFor(parent, name)
-  const open = async () => onDone((await ask('folder/open', { name: id, path, only, lean: lean && !only })).name)
+  const { question, attempt } = useDownloadConsent(onClose)
+  if (question) return question
+  const open = () =>
+    attempt(async (download) =>
+      onDone((await ask('folder/open', { name: id, path, only, lean: lean && !only, download })).name),
+    )
   return html`
     <${Dialog} title=${`Where should ${name} go?`} onClose=${onClose}>
       <${DirectoryPicker} onChange=${setParent} />
@@ -139,7 +168,7 @@ export function RecoverDialog({ onDone, onClose }) {
 }
 
 /**
- * Anything but `HOST` or `HOST:PORT` is passed on unchanged.
+ * Converts `HOST` or `HOST:PORT` to a multiaddr. Other input is returned unchanged.
  * @param {string} address
  */
 function multiaddrOf(address) {

@@ -115,7 +115,7 @@ const endings = {
   }),
 }
 
-/** With `id`, `name` is only shown. */
+/** Confirms closing or removing a folder. If `id` is given, it identifies the folder and `name` is only displayed. */
 export function Ending({ name, id, way, onClose }) {
   const { title, text, verb, operation, done } = endings[way](name)
   const run = async () => {

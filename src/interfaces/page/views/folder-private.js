@@ -1,5 +1,5 @@
-// Which folders go to storage machines, and making a plain folder private. The dialog lists what that affects before it is done.
-// The words are used wherever a user sees or chooses the kind of a folder.
+// The labels by which all views show whether a folder is private and so goes to storage machines, and the dialog that
+// makes a plain folder private after listing the consequences.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'
@@ -25,7 +25,7 @@ export function useNames() {
       .join(', ')
 }
 
-/** Returns the words for a private or plain folder. Without a storage machine, being plain needs none. */
+/** Returns a function that labels a folder as private or not. Without storage machines, plain folders get no label. */
 export function useKindText() {
   const hasStorage = useHasStorage()
   return (/** @type {boolean | undefined} */ isPrivate) => {

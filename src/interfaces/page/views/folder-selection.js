@@ -13,7 +13,7 @@ import { compareNames, counted, sentence, sizeText } from '../words.js'
 /** @typedef {import('../../../api/folder-files.ts').FolderEntry} FolderEntry */
 /** @typedef {{ name: string, only: string[], onChange: (only: string[]) => void }} Tree */
 
-/** The peer accepts no larger selection. */
+/** The most directories shown per level, which is also the most paths that the peer accepts in a selection. */
 const rowsMax = 1_000
 
 const scopes = [

@@ -1,5 +1,5 @@
-// One folder, open on this machine or not: its heading and state, and a directory of it. `path` are the names below the folder;
-// `?file=` shows a file, `?deleted` what was deleted, `?snapshots` its snapshots.
+// The view of one folder, open on this machine or not: its heading, its state, and the directory with the segments
+// `path`. The query `?file=` shows a file, `?deleted` the deleted files, and `?snapshots` the snapshots.
 
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -27,7 +27,7 @@ import { LinkButton } from './links.js'
 import { MountButton, Mounts } from './mounts.js'
 import { MassChange, Snapshots } from './snapshots.js'
 
-/** No events report the changes of a folder that is not open here. */
+/** The polling interval for a folder that is not open here, since no events report its changes. */
 const pollMs = 10_000
 
 const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${access === 'read' ? ' (read-only)' : ''}`
@@ -39,7 +39,7 @@ export function Folder(props) {
   return html`<${Directory} ...${props} folder=${folders.find((one) => one.name === props.name)} />`
 }
 
-/** `folder` is its status, if it is open here. */
+/** `folder` is the folder's status; undefined unless the folder is open on this machine. */
 function Directory({ name, path, query, folder }) {
   const device = useDevice()
   const link = useLive((live) => live.link)
@@ -93,10 +93,14 @@ function Directory({ name, path, query, folder }) {
 
 const noEntries = { entries: [], total: 0 }
 
-/** Changes when the contents do, or whether they may be changed. The last change stands for the others. */
+/** A key that changes with the folder's contents or writability, to refresh the listing. The latest change suffices. */
 const markOf = ({ cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
   [cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 
+/**
+ * The summary line below the heading. A folder that is not open gets a state badge too, or the first edit, which opens
+ * the folder, would shift the buttons.
+ */
 function Facts({ name, path, folder, listing, query }) {
   const device = useDevice()
   const here = to('folders', name, ...path)
@@ -107,7 +111,7 @@ function Facts({ name, path, folder, listing, query }) {
     query.has(view) ? html`<a href=${here}>Back to the files</a>` : html`<a href=${`${here}?${view}`}>${text}</a>`
   return html`
     <p class="facts">
-      ${folder && html`<${FolderState} folder=${folder} />`}
+      ${folder ? html`<${FolderState} folder=${folder} />` : html`<span class="state calm">On demand</span>`}
       ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
       ${!device && !folder?.path && html`<span class="quiet">Not synchronized to this machine; files are fetched when needed</span>`}
       ${!device && folder && kind && html`<span class="quiet">${kind}${folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`}</span>`}
@@ -137,7 +141,7 @@ function Obstacle({ folder, readOnly }) {
   return text && html`<p class=${`banner ${folder?.why ? 'care' : ''}`}><${Message} text=${text} /></p>`
 }
 
-/** A paired device gets no `why`, which can name local paths. */
+/** The banner for files that could not be written to disk. A paired device gets no `why`, which can reveal paths. */
 function Unwritten({ files, cause, why }) {
   const machine = useDevice() ? 'the machine that runs potluck' : 'this machine'
   const reason =
@@ -151,7 +155,7 @@ const LocalState = ({ folder, isTop }) => html`
   ${isTop && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
 `
 
-/** What lies in the folder on this machine and the others cannot have. */
+/** Lists the files in this machine's directory that cannot be shared. */
 const Problems = ({ problems }) =>
   problems.length > 0 &&
   html`
@@ -183,8 +187,8 @@ const Missing = ({ name }) => html`
 `
 
 /**
- * One button for files and one for whole folders: a browser asks for the one or the other. An input without `accept` and `capture`
- * asks for originals: with them, phones convert more photos and offer only pickers that remove the location.
+ * Files and directories have separate buttons: a browser's picker offers only one kind. The inputs omit `accept`
+ * and `capture`: with those, phones convert more photos and offer only pickers that remove the location.
  */
 function AddFiles({ add }) {
   const [files, folder] = [useRef(), useRef()]

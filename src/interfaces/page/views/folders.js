@@ -1,4 +1,5 @@
-// Folders: all that are shared, those of other machines too, and the way to share one more. The first name of the address opens one.
+// The list of all folders, including those on other machines, with a button to add one. If the address names a
+// folder, that folder is shown instead.
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
@@ -17,7 +18,7 @@ import { useKindText } from './folder-private.js'
 
 export function Folders({ names, query }) {
   const [name, ...path] = names
-  // Drawn anew for each folder below: what was in the last one must not stand under the name of this one until the answer is here.
+  // The key remounts the view for each directory, so that the previous entries do not show while the new ones load.
   if (name !== undefined) return html`<${Folder} key=${names.join('/')} name=${name} path=${path} query=${query} />`
   return html`<${AllFolders} />`
 }
@@ -29,7 +30,7 @@ function AllFolders() {
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
-  // A namesake without a directory is listed below, where its ID is known.
+  // A folder with a duplicate name and no directory appears in the second list, whose entries have IDs.
   const open = all?.filter(({ name, path }) => path || !elsewhere.some((one) => one.name === name))
   if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
   const mayAdd = !device && role !== 'storage'
@@ -74,7 +75,7 @@ function AllFolders() {
   `
 }
 
-/** The private one is usually the original, so only the plain one is offered for ending. */
+/** A folder with a duplicate name. The private one is usually the original, so only the plain one can be ended here. */
 function Namesake({ name, id, isPrivate }) {
   const { isAdmin } = useRole()
   const [isEnding, setEnding] = useState(false)

@@ -1,5 +1,5 @@
-// Home: whether everything is safe, in one sentence and with the way to mend it if it is not; the machines, the folders, and what
-// moves now. It fits on one screen.
+// The Home view: one sentence on whether everything is safe, with remedies if it is not, then the machines, the
+// folders and the current transfers. It fits on one screen.
 
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
@@ -86,13 +86,13 @@ function Begin({ isAlone }) {
   `
 }
 
-/** Machines, and folders. */
+/** The most rows in each list of machines or folders. */
 const listed = 7
 
 function Machines({ members, chosen }) {
   const now = useNow()
   const zones = zonesOf(members)
-  // Who is away comes first: there may be more machines than are listed.
+  // Offline machines come first, because the list may be truncated.
   const shown = members.toSorted(
     (a, b) => isAway(b) - isAway(a) || b.self - a.self || compareNames(nameOf(a), nameOf(b)),
   )
@@ -119,7 +119,7 @@ function Machines({ members, chosen }) {
 function Space() {
   const [samples, set] = useState([])
   useEffect(() => {
-    // Without it there is no picture, and the rest of the page is as good.
+    // Errors are ignored, because only the chart depends on these samples.
     ask('space').then(set, () => {})
   }, [])
   const points = samples.map(({ at, used }) => [new Date(at).getTime(), used])
@@ -136,10 +136,10 @@ function Space() {
   `
 }
 
-/** Pointing at a folder marks which machines have proven all of it. */
+/** Hovering over a folder highlights the machines that have proven a complete copy of it. */
 function FolderList({ folders, choose }) {
   const kindText = useKindText()
-  // What wants a look comes first: there may be more than are listed.
+  // Folders that need attention come first, because the list may be truncated.
   const isCalm = ({ state }) => state === 'in step'
   const shown = folders.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, listed)
   return html`
@@ -191,7 +191,7 @@ const OtherFolders = ({ folders }) => html`
   </section>
 `
 
-/** How fast content comes and goes, and what each machine still lacks. */
+/** The current transfer rates, and the files that each machine still lacks. */
 function Moving({ folders, members }) {
   const { sentPerSecond, receivedPerSecond } = useLive((live) => live.traffic) ?? {
     sentPerSecond: 0,

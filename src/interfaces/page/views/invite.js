@@ -17,7 +17,7 @@ import { ask } from '../peer.js'
 /** @typedef {import('../../../api/cluster.ts').Invited} Invited */
 /** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
 
-/** The peer reads these, so the browser's clock does not matter. */
+/** These are sent as durations for the peer to parse, so the browser's clock does not matter. */
 const expiries = ['1 hour', '2 days', '30 days']
 
 /** @param {{ onClose: () => void }} props */

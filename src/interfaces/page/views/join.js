@@ -10,7 +10,7 @@ import { say } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
 
-/** No ticket, and no invite with a rendezvous, is shorter. */
+/** Shorter input is not previewed: every ticket, and every invite with a rendezvous, is longer. */
 const lineLeast = 100
 
 /** @param {{ onJoined: () => unknown, onTried?: () => void, isInUse?: boolean, children?: unknown }} props */
@@ -20,7 +20,9 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   const { value: visible } = useAnswer('join/preview', {})
   /** @type {ReturnType<typeof useAnswer<import('../../../api/cluster.ts').JoinPreview>>} */
   const { value: preview, isLoading } = useAnswer('join/preview', line.length > lineLeast ? { line } : {})
-  const [second, setSecond] = useState(/** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined))
+  const [second, setSecond] = useState(
+    /** @type {import('../../../api/setup.ts').SetupResult | undefined} */ (undefined),
+  )
   if (second) return html`<${SecondHome} ...${second} />`
   const isForFriend = isInUse && preview?.storage && preview.origin === 'other'
   const join = async () => {

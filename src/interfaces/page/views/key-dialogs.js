@@ -13,18 +13,18 @@ import { to } from '../place.js'
 import { compareNames, timeText } from '../words.js'
 
 /**
- * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} Wish
- * @typedef {Wish & { id: string, maker: string, made: string, device?: boolean, countsAsAdmin?: boolean, problem?: string }} Key
- * @typedef {Wish & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
+ * @typedef {{ name: string, folders?: string[] | null, readOnly: boolean, appendOnly?: boolean, admin?: boolean }} KeyRequest
+ * @typedef {KeyRequest & { id: string, maker: string, made: string, device?: boolean, countsAsAdmin?: boolean, problem?: string }} Key
+ * @typedef {KeyRequest & { url: string, otherUrls: string[], expires: string, opens: string, selfSigned: boolean, fingerprint: string }} Pairing
  */
 
-/** @param {Wish} wish */
+/** @param {KeyRequest} request */
 export const scopeText = ({ folders, readOnly, appendOnly, admin }) =>
   `${readOnly ? 'Can read' : appendOnly ? 'Can read and add to' : admin ? 'Can administer' : 'Can read and change'} ${folders?.join(', ') ?? 'everything that is not private'}`
 
 /**
- * With `offersAll`, the folders can be left out and the key can be append-only.
- * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (wish: Wish) => Promise<void>, children?: unknown }} props
+ * `offersAll` adds two choices: access to everything that is not private, and an append-only key.
+ * @param {{ name?: string, offersAll?: boolean, action: string, onSubmit: (request: KeyRequest) => Promise<void>, children?: unknown }} props
  */
 function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }) {
   const [known, setKnown] = useState(
@@ -81,13 +81,15 @@ const Choice = ({ isOn, set, text, hint }) => html`
 `
 
 /**
- * The code has been used when a device of its name appears among `keys`.
+ * The pairing dialog. It reports success once a device with the requested name appears among `keys`.
  * @param {{ keys: Key[], now: number, onClose: () => void }} props
  */
 export function PairDevice({ keys, now, onClose }) {
-  const [{ pairing, wish }, set] = useState(/** @type {{ pairing?: Pairing, wish?: Wish | undefined }} */ ({}))
-  /** @param {Wish | undefined} wish */
-  const create = async (wish) => set({ wish, pairing: await ask('ui', { pair: true, ...wish }) })
+  const [{ pairing, request }, set] = useState(
+    /** @type {{ pairing?: Pairing, request?: KeyRequest | undefined }} */ ({}),
+  )
+  /** @param {KeyRequest | undefined} request */
+  const create = async (request) => set({ request, pairing: await ask('ui', { pair: true, ...request }) })
   if (!pairing) {
     let name = 'phone'
     for (let number = 2; keys.some((one) => one.name === name); number++) name = `phone-${number}`
@@ -108,7 +110,7 @@ export function PairDevice({ keys, now, onClose }) {
         ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">Nobody used it.</p>`}
       </div>
       ${isUsed && html`<button class="main" onClick=${onClose}>Done</button>`}
-      ${!isUsed && (isExpired ? html`<${Act} class="main" run=${() => create(wish)}>Show a new code<//>` : html`<${Code} ...${pairing} />`)}
+      ${!isUsed && (isExpired ? html`<${Act} class="main" run=${() => create(request)}>Show a new code<//>` : html`<${Code} ...${pairing} />`)}
     <//>
   `
 }
@@ -152,7 +154,7 @@ const Code = ({ url, otherUrls, expires, opens, selfSigned, fingerprint }) => ht
 export function CreateKey({ onClose }) {
   const [made, set] = useState(/** @type {(Key & { secret: string }) | undefined} */ (undefined))
   const { s3, webdav } = useLive((/** @type {{ status?: object }} */ live) => live.status) ?? {}
-  const create = async (/** @type {Wish} */ wish) => set(await ask('key/create', wish))
+  const create = async (/** @type {KeyRequest} */ request) => set(await ask('key/create', request))
   if (!made)
     return html`
       <${Dialog} title="Create an access key" onClose=${onClose}>

@@ -1,4 +1,4 @@
-// The two things that are done with the key of a kit: checking that it would restore everything, and restoring.
+// The dialogs that take a recovery kit's key: one checks that the kit would restore everything, and one restores.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

@@ -1,4 +1,4 @@
-// Links that show files and folders to people without potluck: all of this machine, and the way to end each.
+// Links give people without potluck access to files and directories. This lists, creates and ends this machine's links.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
@@ -17,22 +17,22 @@ import { counted, dateText, sentence, sizeText } from '../words.js'
 export function Links() {
   const [links, set] = useState()
   const [shown, show] = useState()
-  const look = () => ask('link/ls').then(set, sayWrong)
-  useEffect(() => void look(), [])
+  const reload = () => ask('link/ls').then(set, sayWrong)
+  useEffect(() => void reload(), [])
   if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
   const end = async ({ url, name }) => {
     await ask('link/rm', { link: url })
     show(undefined)
     say(`Nobody can open ${name} any more`)
-    await look()
+    await reload()
   }
   const changed = (link) => {
     show((open) => open && link)
-    look()
+    reload()
   }
   return html`
     <header class="title"><h1>Links</h1></header>
-    <${CloseToHome} links=${links} onChange=${look} />
+    <${CloseToHome} links=${links} onChange=${reload} />
     ${links.length === 0 && html`<${Nothing} />`}
     ${
       links.length > 0 &&
@@ -73,7 +73,7 @@ const Nothing = () => html`
   </div>
 `
 
-/** A link, who can open it, and its QR code if another device could. `onChange` gets the link when its address has changed. */
+/** Shows a link and who can open it, with a QR code unless it is local only. `onChange` gets it if its URL changes. */
 function LinkDialog({ link, onChange, onClose, onEnd }) {
   const isLocal = link.opens === 'machine'
   const view = viewAddressOf(link)
@@ -98,7 +98,10 @@ const reachText = {
   machine: 'This link opens only on the machine that runs potluck.',
 }
 
-/** A tunnel forwards only the page's port. Links are served there under a host name of their own; see src/interfaces/http/hosts.ts. */
+/**
+ * The URL at which this browser can open the link, if any. A page on loopback may be behind a tunnel that forwards only
+ * its port, so links are also served there as `links.localhost`; see src/interfaces/http/hosts.ts.
+ */
 function viewAddressOf({ url, opens }) {
   const isLoopback = ({ hostname, protocol }) =>
     protocol === 'http:' && ['127.0.0.1', 'localhost', '[::1]'].includes(hostname)
@@ -109,7 +112,7 @@ function viewAddressOf({ url, opens }) {
 
 const secretOf = (url) => url.split('/').at(-1)
 
-/** Another peer or program on the machine may use the first port. The port is saved, so that links keep their addresses. */
+/** Ports to try in turn for serving links to the home network. The first free one is saved, so that URLs stay valid. */
 const homePorts = [8103, 8104, 8105, 8106]
 
 async function openToHome([port, ...others] = homePorts) {
@@ -119,7 +122,7 @@ async function openToHome([port, ...others] = homePorts) {
   })
 }
 
-/** Undefined until it is known. It is asked again when `after` changes. */
+/** Whether links are open to the home network; undefined while loading. It reloads when `after` changes. */
 function useIsHomeOpen(after) {
   const [isOpen, set] = useState()
   useEffect(() => {
@@ -159,7 +162,7 @@ const spans = [
   ['Until you end it', 0],
 ]
 
-/** Makes a link to something, and shows it. `name` is what people see it called. */
+/** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
 function MakeLink({ linkTo, name, upload, onClose }) {
   const [maxSize, limit] = useState('1 GB')
   const [link, set] = useState()
@@ -205,7 +208,7 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   `
 }
 
-/** The button that begins it. */
+/** The button that opens `MakeLink`. It is hidden on paired devices. */
 export function LinkButton({ linkTo, name, upload = false }) {
   const [isOpen, open] = useState(false)
   if (useDevice()) return undefined

@@ -1,4 +1,5 @@
-// One machine: how it does, how it is reached, and the ways in which it can go. Each of these first shows what it would move.
+// The dialog of one machine: its state, its connection, and the actions that remove it from the cluster. Each action
+// first shows how much data would be copied.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
@@ -22,7 +23,7 @@ export function Machine({ member, problems, isLost, onClose }) {
   const name = nameOf(member)
   const { isAdmin } = useRole()
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
-  if (way) return html`<${Going} ...${ways[way](member)} onClose=${onClose} />`
+  if (way) return html`<${RemovalDialog} ...${ways[way](member)} onClose=${onClose} />`
   const { self, zone, trouble, role = 'admin', addresses, lastSeen } = member
   const own = problems.filter(({ peerId }) => peerId === member.peerId)
   return html`
@@ -66,7 +67,7 @@ function reachedText(member, connections) {
   return own.length > 0 ? 'Through another machine, which is slower' : 'On demand; not connected now'
 }
 
-/** What each way asks, shows before, and does. */
+/** The confirmation text, preview and operation for each way of removing a machine. */
 const ways = {
   leave: () => ({
     title: 'Leave the cluster?',
@@ -97,7 +98,7 @@ const ways = {
   }),
 }
 
-function Going({ title, text, preview, verb, run, done, onClose }) {
+function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
   const [moved, set] = useState()
   useEffect(() => {
     ask('status', { preview }).then(set, (error) => set({ why: error.message }))

@@ -1,4 +1,4 @@
-// The machines of the cluster: who is here, what each gives and how it is reached; how one is added, and how one goes.
+// The list of the cluster's machines with their state and space. It opens the dialogs that add and remove machines.
 import { html } from 'htm/preact'
 import { useLive, useNow } from '../live.js'
 import { Dialog } from '../parts/dialog.js'

@@ -1,5 +1,5 @@
 // The card on Home that says what has no copy in another house, and asks for the zone of a storage machine that has none.
-// The peer words the findings.
+// The messages come from the peer.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

@@ -76,7 +76,7 @@ function Verdict({ report: { verdict, at, checked } }) {
 function Finding({ finding, itemsMax, isZone }) {
   const { severity, folder, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding, isZone)
-  // A machine that is offline explains both.
+  // An `offline` obstacle already explains an `untracked` one, so that is omitted.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax

@@ -1,5 +1,5 @@
 // The top of Home: the problems if there are any, and otherwise whether everything is safe.
-// The peer words both; this adds who is away.
+// The messages come from the peer; this view adds which machines are offline.
 import { html } from 'htm/preact'
 import { useNow } from '../live.js'
 import { Act } from '../parts/act.js'
@@ -49,7 +49,7 @@ export function Safety(props) {
   const { isAdmin } = useRole()
   const ways = waysOf(status, { self: status.peerId, isAdmin, nameOf: named }).slice(0, waysMost)
   const ended = status.problems?.find(({ id }) => isAdmin && id.startsWith('off-site/'))
-  // A machine keeps the spelling of its name.
+  // A headline that starts with a machine's name is not capitalized.
   const isName = members.some(({ name }) => headline.startsWith(`${name} `))
   return html`
     <section class=${`safety ${mood}`}>
@@ -88,7 +88,7 @@ function machinesText(members, folders, now) {
     const here = members.length - away.length
     return `${names} ${away.length === 1 ? 'is' : 'are'} away${seen ? `, ${seen}` : ''}; ${here} of ${members.length} machines ${here === 1 ? 'is' : 'are'} here.`
   }
-  // What happened last, so that somebody sees that it lives.
+  // Mention the latest change, so that the user can see that syncing works.
   const last = folders.flatMap(({ changes }) => changes.slice(0, 1)).sort((a, b) => b.at.localeCompare(a.at))[0]
   const change = last ? ` The last change came from ${last.machine}, ${agoText(last.at, now)}.` : ''
   return `${members.length === 1 ? 'Only this machine is' : `All ${members.length} machines are`} here.${change}`

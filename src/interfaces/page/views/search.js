@@ -1,5 +1,5 @@
-// Finding files, folders and names by parts of their names, while somebody types. The words stand in the address, so that going back
-// from a result shows the others again.
+// Searches files, folders and names by substring as the user types. The query is kept in the address, so that going
+// back from a result shows the results again.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after } from '../clock.js'
@@ -24,7 +24,6 @@ export function Search({ query }) {
     const controller = new AbortController()
     const { signal } = controller
     const cancel = after(pauseMs, () => {
-      // Who goes back from a result finds the others.
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
       ask('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))
     })

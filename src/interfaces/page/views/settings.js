@@ -1,5 +1,5 @@
-// All settings of this machine, each with what it means and an input that fits it. The peer says which there are: one that this page has
-// no name for is shown by its key.
+// All settings of this machine, each with an explanation and a suitable input. The list comes from the peer, and a
+// setting that has no label here is shown by its key.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
@@ -11,7 +11,7 @@ import { to } from '../place.js'
 import { sentence } from '../words.js'
 import { Disks } from './disks.js'
 
-/** What a household changes, and why, in its own words. */
+/** The most commonly changed settings, each with a label and a simpler explanation than the peer's. */
 const everyday = {
   name: ['Name', 'your other machines show this name'],
   presence: [
@@ -48,6 +48,7 @@ const groups = [
       'repair.sleep': 'Wait for a machine that sleeps',
       'repair.rate': 'Speed of fetching copies',
       'repair.concurrency': 'Contents fetched at a time',
+      priority: 'CPU priority',
     },
   },
   {
@@ -66,22 +67,22 @@ const groups = [
   },
 ]
 
-/** `row` draws one setting. Undefined until they are loaded. */
+/** Returns the keys and `row`, which renders one setting. Undefined until the settings are loaded. */
 function useSettings(onEdit) {
   const [settings, set] = useState()
-  const look = () => ask('settings').then(set, sayWrong)
-  useEffect(() => void look(), [])
+  const reload = () => ask('settings').then(set, sayWrong)
+  useEffect(() => void reload(), [])
   const row = (key, label, explain) => {
     const setting = settings.find((one) => one.key === key)
     return (
       setting &&
-      html`<${Setting} ...${setting} name=${key} label=${label} explain=${explain ?? setting.explain} onSet=${look} onEdit=${onEdit} />`
+      html`<${Setting} ...${setting} name=${key} label=${label} explain=${explain ?? setting.explain} onSet=${reload} onEdit=${onEdit} />`
     )
   }
   return settings && { keys: settings.map(({ key }) => key), row }
 }
 
-/** For the first-run guide. `onEdit` hears whether something is typed and not saved. */
+/** The alert setting for the first-run guide. `onEdit` is called with true while there is unsaved input. */
 export function AlertAddress({ onEdit }) {
   return html`${useSettings(onEdit)?.row('alerts.url', ...everyday['alerts.url'])}<${AlertTest} />`
 }
@@ -125,7 +126,7 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   const save = async (given) => {
     await ask('config', { key: name, value: given })
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
-    // The peer may read it as the value that it has, such as `off` for none.
+    // Reset the input: the peer may normalize it to the current value (`off` to none), so that `now` does not change.
     type(now)
     await onSet()
   }
@@ -145,7 +146,7 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
   `
 }
 
-/** What is chosen with one click is saved by it; what is typed, when somebody says so. */
+/** Switches and menus save at once through `onChoose`. Typed text is saved only with the Save button. */
 function Input({ id, kind, choices, value, onType, onChoose }) {
   const common = { id, 'aria-describedby': `${id}-why` }
   if (kind === 'flag')

@@ -1,5 +1,5 @@
-// The snapshots of a folder: taking, comparing, restoring and removing them, and their schedule. Also the banner of a mass change,
-// which offers the same for the state before it.
+// The snapshots of a folder: taking, comparing, restoring and removing them, and their schedule. Also the banner for a
+// mass change (many files deleted or rewritten at once), which offers to restore the snapshot from before that change.
 
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'

@@ -1,4 +1,4 @@
-// One file over its folder: a preview, its versions, and what can be done with it. Buttons, arrow keys and swipes go to its neighbours.
+// The dialog for one file, with a preview, versions and actions. Buttons, arrow keys and swipes open adjacent files.
 
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
@@ -78,7 +78,7 @@ function useNeighbours({ name, path, entries, entry }) {
     .flatMap((one) => thumbnailAddress({ name, path, entry: one }, 'large') ?? [])
   useEffect(() => {
     const images = ahead.map((src) => Object.assign(new Image(), { fetchPriority: 'low', src }))
-    // This cancels those that the user has passed.
+    // Removing `src` cancels the preloads of files that the user has moved past.
     return () => {
       for (const image of images) image.removeAttribute('src')
     }
@@ -100,10 +100,10 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
     say(`${entry.name} is as it was ${momentText(at)}`)
   }
   const real = changes.filter(({ suspect }) => !suspect)
-  // A restore prefers the file that had this name at the time to the one that was renamed to it later.
+  // Hide a version from before a rename if another file then had this path: a restore would bring back that file.
   const isRestorable = (one) => one.path === file || !real.find(({ path, at }) => path === file && at <= one.at)?.cid
   const restorable = real.filter((one) => one.cid !== null && isRestorable(one))
-  // The version that lost a conflict may be newer than the present one.
+  // List the current version first, even if a version that lost a conflict is newer.
   const present = restorable.find(({ cid }) => cid === entry.cid)
   const versions = present ? [present, ...restorable.filter((one) => one !== present)] : restorable
   return html`

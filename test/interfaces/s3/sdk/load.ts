@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 
 const isInstalled = existsSync(new URL('./node_modules/@aws-sdk/client-s3', import.meta.url))
-export const skipSdk = !isInstalled && "the AWS SDK is not installed: 'npm ci --prefix test/s3/sdk' does that"
+export const skipSdk =
+  !isInstalled && "the AWS SDK is not installed: 'npm ci --prefix test/interfaces/s3/sdk' does that"
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true'
 const names = isInstalled ? ['client-s3', 'lib-storage', 's3-request-presigner'] : []

@@ -1,0 +1,59 @@
+// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+
+const KiB = 1024
+
+export const gatewayLimits = {
+  /** Concurrent connections to a gateway. */
+  gatewayConnectionsMax: 512,
+  /** Concurrent requests. Each holds a few read-ahead blocks in memory. */
+  requestsMax: 128,
+  /** Concurrent requests from one address other than loopback. A browser makes six. */
+  requestsPerClient: 32,
+  /** Total size of a request's headers. Browsers send long ones. */
+  headerBytesMax: 16 * KiB,
+  /** Entries in the cache of resolved paths: enough for a few web sites and albums, in a few megabytes. */
+  waysMax: 10_000,
+  /** Longer paths are not stored in the cache of resolved paths. */
+  wayCharactersMax: 300,
+  /** Bytes read from the start of a file to detect its media type, if its name does not determine it. */
+  mediaTypeBytes: 4 * KiB,
+  /** A directory listing is sorted only if it has at most this many entries. */
+  folderPageSorted: 2_000,
+  /** Wrong passwords that one client may try for a link within `gatewayTimes.linkGuessesMs`. */
+  linkGuessesPerClient: 10,
+  /**
+   * Wrong passwords that all clients together may try for a link within `gatewayTimes.linkGuessesMs`. This allows for
+   * typos, while guessing a password of eight letters takes over a thousand years.
+   */
+  linkGuesses: 100,
+  /** Concurrent password checks. Each uses 32 MiB of memory. */
+  linkGuessesAtATime: 2,
+  /** Entries in the cache of password attempt counters, and in the cache of verified passwords. */
+  linkGuessersMax: 10_000,
+  /** Body of a link's password form. */
+  linkFormBytesMax: 8 * KiB,
+  /** Bytes of a text file that a link's page shows as a preview. */
+  linkTextBytes: 256 * KiB,
+  /** Entries of a folder that a link sorts and shows as a gallery. They are held in memory; a larger folder is a plain list. */
+  linkEntriesSorted: 100_000,
+
+  /** The largest JSON or CBOR block whose content is shown on its HTML page. */
+  dataPageBytes: 256 * KiB,
+  /** Links listed on the HTML page of a JSON or CBOR block. */
+  dataPageLinks: 1_000,
+  /** The file `_redirects` of a web site: its specification's limit. */
+  redirectsBytes: 64 * KiB,
+} as const
+
+export const gatewayTimes = {
+  /**
+   * After this long without receiving a block, the gateway reports the content as unavailable, before clients give up.
+   */
+  patienceMs: 20_000,
+  /** A request fails with a timeout unless the first byte of its response is ready within this time. */
+  gatewayMs: 30_000,
+  /** An idle connection is closed after this time, or after twice as long if the client has stopped reading. */
+  idleMs: 60_000,
+  /** The time in which a used-up allowance of password attempts for a link refills completely. */
+  linkGuessesMs: 900_000,
+} as const

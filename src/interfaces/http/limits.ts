@@ -1,0 +1,46 @@
+// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+
+const KiB = 1024
+const MiB = 1024 ** 2
+
+export const httpLimits = {
+  /** Concurrent connections to a hub's routing API. A client has one or two, and a connection uses about 20 KB. */
+  routingConnectionsMax: 512,
+  /**
+   * Connections from one IP address or IPv6 /64. Idle ones last 15 s, and must not lock other clients out meanwhile.
+   */
+  routingConnectionsPerClient: 64,
+  /** Concurrent searches that a hub runs for clients. Each may need a DHT lookup. */
+  routingSearchesMax: 64,
+  /** Requests that one address may send to a hub in a burst. A whole household may share the address. */
+  routingBurst: 100,
+  /** The sustained rate of requests from one address to a hub. */
+  routingPerSecond: 10,
+  /** Addresses that a hub's rate limiter tracks. An IPv6 /64 counts as one. */
+  routingClientsMax: 10_000,
+  /** Total size of the headers of a request to a hub. */
+  routingHeaderBytesMax: 8 * KiB,
+  /** Filters in one routing request: enough to name every transport and transfer protocol. */
+  routingFiltersMax: 64,
+
+  /** JSON body of an API request. */
+  apiBodyBytesMax: 1 * MiB,
+  /** A long JSON list is sent in chunks of about this size. */
+  apiPieceCharacters: 64 * KiB,
+  /** Concurrent event streams, one per open page: enough for several browsers with several tabs each. */
+  eventStreamsMax: 64,
+} as const
+
+export const httpTimes = {
+  /** Cache lifetime of a routing response with results, as the specification suggests. */
+  routingFreshMs: 300_000,
+  /** Cache lifetime of an empty routing response, as the specification suggests. */
+  routingEmptyFreshMs: 15_000,
+  /** How long caches may serve a stale routing response: the lifetime of a provider record. */
+  routingStaleMs: 48 * 3_600_000,
+
+  /** The minimum interval between progress messages of the API. Ten per second look smooth. */
+  progressMs: 100,
+  /** Lifetime of a browser's session on the page, after which the user must log in again. */
+  pageSessionMs: 90 * 24 * 3_600_000,
+} as const
