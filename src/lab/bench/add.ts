@@ -1,6 +1,5 @@
-// How fast files become durable blocks: one large file and many small ones, each into a new store, beside `cp` and `sync`
-// of the same bytes in the same run. Output is only moved on, and deleted at the very end, because deleting much slows
-// the file system down for minutes.
+// Measures how fast one large file and many small ones are added durably to a new store, compared with `cp` and `sync`
+// of the same bytes. Output is deleted only at the end, because large deletions slow the file system down for minutes.
 import { join } from 'node:path'
 import { Home } from '../../peer/home/home.ts'
 import { openPeer } from '../../peer/operations/open.ts'

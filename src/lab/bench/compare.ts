@@ -1,6 +1,6 @@
-// potluck beside other programs that do such work, as far as they are installed: each fetches the same files from another
-// process of its own kind on this machine, in turn in the same run. Of these only potluck and Kubo verify a hash of every
-// block, and only potluck and Syncthing have the file on the disk when they say so.
+// Compares potluck with similar programs that are installed. In each run they take turns to fetch the same files from a
+// second process on this machine. Only potluck and Kubo verify the hash of every block, and only potluck and Syncthing
+// sync files to disk before they report success.
 
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ import { largeFile, smallFiles } from './workload.ts'
 
 const capacity = 100e9
 const inFlight = 64
-/** What it takes the others to get to know each other does not count either. */
+/** An untimed pause after joining. The connection setup of the other programs is not timed either. */
 const settleMs = 1_000
 const durationMs = 2_000
 
@@ -39,7 +39,7 @@ export async function benchCompare(options: BenchOptions): Promise<BenchResult> 
     bench: 'compare',
     figures: [
       ...(await compareFetch(options, large, { rsync: startRsync, syncthing: startSyncthing, ipfs: startKubo })),
-      // Kubo takes minutes for them.
+      // Kubo is left out because it takes minutes for the small files.
       ...(await compareFetch(options, small, { rsync: startRsync, syncthing: startSyncthing })),
       ...(await compareRecords(options)),
     ],
@@ -49,7 +49,7 @@ export async function benchCompare(options: BenchOptions): Promise<BenchResult> 
 interface Work {
   what: string
   unit: Figure['unit']
-  /** In what is fetched. */
+  /** The number of megabytes or files that are fetched. */
   units: number
   source: string
 }
@@ -76,7 +76,7 @@ async function compareFetch(
       cpuSeconds = 0,
     } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid })
     cpu.values.push(cpuSeconds)
-    // Each of them opens a store of its own, and the process has not yet given back what the ones before took.
+    // Only the first run counts: each opens a new store, and the process still holds the memory of earlier runs.
     if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
     return seconds
   }
@@ -99,7 +99,7 @@ async function compareFetch(
       const { fetch, values } = contender
       const to = join(directory, `${unit === 'MB/s' ? 'large' : 'small'}-${run}-${at}`)
       await mkdir(to)
-      // Another program that fails, as one does that is too slow for a busy machine, must not take all other figures along.
+      // Another program may time out on a busy machine. Drop it from the comparison and keep the other results.
       const seconds = await fetch(to).catch((error: unknown) => {
         if (values === own.values || signal.aborted) throw error
         say(`left out from now on: ${sentenceOf(error)}`)

@@ -1,20 +1,20 @@
-// One of the two processes of `bench fetch`: it serves files, or fetches them into a new home, as its parent says.
+// A child process of `bench fetch`. On its parent's command it serves files, or fetches them into a new store.
 import { sleep, systemClock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
-import type { Config } from '../../peer/home/config.ts'
-import { Home } from '../../peer/home/home.ts'
+import { openStore } from '../../content/store/open.ts'
 import { type Host, openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
+import type { Config } from '../../peer/home/config.ts'
+import { Home } from '../../peer/home/home.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { openPeer } from '../../peer/operations/open.ts'
-import { openStore } from '../../content/store/open.ts'
 import { cpuSecondsOf, secondsOf } from './others/program.ts'
 import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
 import { answerParent } from './role.ts'
 
-/** Where it listens, and where others are told that it does; a free port of loopback if left out. */
+/** The addresses that the peer listens on and announces. Default: a free loopback port. */
 interface Place {
   listen?: string
   announce?: string
@@ -22,7 +22,7 @@ interface Place {
 
 export type FetchCommand =
   | ({ role: 'serve'; home: string; paths: string[] } & Place)
-  /** Joins, keeps these too, and goes on serving them. */
+  /** Joins the cluster with the invite `line`, then pins and serves `cids`. */
   | ({ role: 'hold'; home: string; line: string; cids: string[] } & Place)
   | {
       role: 'fetch'
@@ -32,7 +32,7 @@ export type FetchCommand =
       cid?: string
       rawBytes?: number
       output?: string
-      /** Between joining and fetching: both ends have work to do for a new member. */
+      /** The pause between joining and fetching, in which both peers finish the work that a join causes. */
       settleMs?: number
       serverPid?: number | undefined
     }
@@ -40,7 +40,7 @@ export type FetchCommand =
 export interface RoleAnswer {
   seconds: number
   peakRssBytes: number
-  /** Of this process and the server. */
+  /** The CPU time of this process and the server together. */
   cpuSeconds?: number
   line?: string
   rawAddress?: string
@@ -48,7 +48,7 @@ export interface RoleAnswer {
 }
 
 const quiet = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-/** Or the cluster would copy to the fetcher of its own accord what it is about to fetch. */
+/** With any capacity, the fetcher would be sent a replica of the content before the timed fetch. */
 const givesNothing = { capacity: 0 }
 let rawHost: Host | undefined
 

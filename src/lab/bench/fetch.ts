@@ -1,5 +1,5 @@
-// How fast one peer fetches from another, each a process of its own on loopback: every byte verified and durable in the
-// fetcher's store, beside a bare stream between the same two processes that stores nothing.
+// Measures how fast one peer process fetches from another over loopback, until every byte is verified and durable. The
+// baseline is a bare libp2p stream between the same two processes, which stores nothing.
 import { join } from 'node:path'
 import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside } from './report.ts'

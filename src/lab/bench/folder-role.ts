@@ -1,4 +1,4 @@
-// One of the two processes of `bench folder`: a peer that shares a folder, or opens it, as its parent says.
+// A child process of `bench folder`: a peer that shares or opens a folder on its parent's command.
 import type { Status } from '../../api/peer.ts'
 import { Home } from '../../peer/home/home.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
@@ -24,7 +24,7 @@ countBuffersAsHeap()
 
 answerParent<FolderCommand, FolderAnswer>(async (command) => {
   if (command.do === 'start') {
-    // Or the cluster would copy to the second one of its own accord what it is about to fetch.
+    // The joining peer offers no capacity, so that it gets no replica before the timed fetch.
     const flags = command.line === undefined ? quiet : { ...quiet, capacity: 0 }
     peer = await openPeer({ home: new Home(command.home), online: true, doing: 'start', flags })
     if (command.line !== undefined) await peer.join(command.line)

@@ -1,5 +1,6 @@
-// How fast a folder is the same on two machines: two processes on this one, with Syncthing beside them in the same run where it is
-// installed. Measured from disk to disk: from when something is there on one side to when all of it is on the other.
+// Measures how fast two peer processes on this machine synchronize a folder, compared with Syncthing if it is
+// installed. A first copy is timed from when the receiver opens the folder, after the sender's scan, until it has all
+// files. An edit is timed from the change on one disk until it appears on the other.
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,33 +12,33 @@ import { startPair, syncthingName } from './others/syncthing.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside, median } from './report.ts'
 import { Role } from './role.ts'
 
-/** Two machines that keep folders the same. */
+/** Two machines that synchronize folders. */
 interface Pair {
-  /** Opens a folder of the first machine (0) or the second one (1), the first one first. potluck opens `lean` in lean mode. */
+  /** Opens a folder on machine 0, which must come first, or 1. potluck opens the folder named `lean` in lean mode. */
   open(at: 0 | 1, name: string, path: string): Promise<void>
-  /** True if the machine has looked at all that is there. */
+  /** True once the machine has scanned the folder and is idle. */
   isReady(at: 0 | 1, name: string): Promise<boolean>
 }
 
-const lookEveryMs = 5
+const pollMs = 5
 const smallBytes = 4 << 10
 const filesInFolder = 100
-/** Of each run; Syncthing gets fewer, since it waits for ten seconds each time. */
+/** The number of timed edits per run. Syncthing gets fewer, because it delays each by ten seconds. */
 const changes = 10
 
 export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const { directory, runs, sizeBytes, files, signal, say } = options
   const command = await findProgram('syncthing')
-  const isBeside = command !== undefined
-  if (!isBeside) say('Syncthing is not installed: there is nothing beside it')
-  const other = isBeside ? await syncthingName(command) : ''
-  const beside = (what: string, unit: Figure['unit']): Figure =>
-    isBeside ? figureBeside(what, unit, other) : figure(what, unit)
+  const hasSyncthing = command !== undefined
+  if (!hasSyncthing) say('Syncthing is not installed: there is nothing beside it')
+  const other = hasSyncthing ? await syncthingName(command) : ''
+  const comparedFigure = (what: string, unit: Figure['unit']): Figure =>
+    hasSyncthing ? figureBeside(what, unit, other) : figure(what, unit)
   const figures = {
-    many: beside(`first copy of ${files} files of 4 KiB`, 's'),
-    large: beside(`first copy of ${formatSize(sizeBytes)}`, 's'),
-    lean: beside(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
-    change: beside('a small change is on the other machine after, median of some', 'ms'),
+    many: comparedFigure(`first copy of ${files} files of 4 KiB`, 's'),
+    large: comparedFigure(`first copy of ${formatSize(sizeBytes)}`, 's'),
+    lean: comparedFigure(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
+    change: comparedFigure('a small change is on the other machine after, median of some', 'ms'),
     moved: figure(`moved for one byte overwritten in ${formatSize(sizeBytes)}`, 'MB'),
   }
   for (let run = 0; run < runs; run++) {
@@ -47,7 +48,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     await measure(potluck, join(directory, `own-${run}`), options, (name, value) => figures[name].values.push(value))
     const path = join(directory, `own-${run}`, 'large', '0', 'file')
     figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
-    if (!isBeside) continue
+    if (!hasSyncthing) continue
     say(`the same with ${other}`)
     await using scope = new AsyncDisposableStack()
     const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
@@ -74,7 +75,7 @@ async function measure(
   pair: Pair,
   directory: string,
   { files, sizeBytes, signal, isSlow = false }: BenchOptions & { isSlow?: boolean },
-  tell: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
+  report: (name: 'many' | 'large' | 'lean' | 'change', value: number) => void,
 ): Promise<void> {
   const many = Array.from({ length: files }, (_, at) => `${Math.floor(at / filesInFolder)}/${at % filesInFolder}`)
   for (const [name, paths, bytes] of [
@@ -90,9 +91,9 @@ async function measure(
     await until(() => pair.isReady(0, name), signal, 200)
     const startedMs = systemClock.monotonicMs()
     await pair.open(1, name, there)
-    // Counting thousands of files takes a good part of the processors that are measured here.
+    // Poll less often for many files, because counting them takes CPU time from the measured processes.
     await until(async () => (await countOf(there)) >= paths.length, signal, name === 'many' ? 250 : 25)
-    tell(name, (systemClock.monotonicMs() - startedMs) / 1_000)
+    report(name, (systemClock.monotonicMs() - startedMs) / 1_000)
   }
   const [here, there] = [join(directory, 'many', '0'), join(directory, 'many', '1')]
   await until(() => pair.isReady(1, 'many'), signal, 200)
@@ -103,17 +104,13 @@ async function measure(
     await writeFile(join(directory, 'new'), text)
     const startedMs = systemClock.monotonicMs()
     await rename(join(directory, 'new'), join(here, '0', '0'))
-    await until(
-      async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text,
-      signal,
-      lookEveryMs,
-    )
+    await until(async () => (await readFile(join(there, '0', '0'), 'utf8').catch(() => '')) === text, signal, pollMs)
     delays.push(systemClock.monotonicMs() - startedMs)
   }
-  tell('change', median(delays))
+  report('change', median(delays))
 }
 
-/** Files that have their final names. Syncthing 2 keeps one of its own in its marker directory. */
+/** Counts the files, except temporary ones and the file that Syncthing 2 keeps in its marker directory. */
 export async function countOf(folder: string): Promise<number> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
   return entries.filter(
@@ -152,7 +149,7 @@ class Potluck implements Pair {
     return (await this.#roles[at].ask({ do: 'look', name })).isInStep === true
   }
 
-  /** Megabytes that the second machine receives until it has what the first one does. */
+  /** The megabytes that the second machine receives from the start of `work` until its file at `path` changes. */
   async movedBy(work: () => Promise<void>, path: string): Promise<number> {
     const received = async () => (await this.#roles[1].ask({ do: 'look', name: 'large' })).receivedBytes ?? 0
     const before = await received()

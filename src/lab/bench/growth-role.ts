@@ -4,20 +4,20 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import type { Status } from '../../api/peer.ts'
+import { CommitQueue } from '../../content/store/commit-queue.ts'
+import { Store } from '../../content/store/open.ts'
 import { sha256 } from '../../core/block.ts'
 import { Home } from '../../peer/home/home.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openPeer } from '../../peer/operations/open.ts'
-import { CommitQueue } from '../../content/store/commit-queue.ts'
-import { Store } from '../../content/store/open.ts'
 import { fillLocked, putLocked } from './growth/locked-bucket.ts'
 import { answerParent } from './role.ts'
 
 export type GrowthCommand =
   | { do: 'start'; home: string; line?: string | undefined; copies?: number }
   | { do: 'open' | 'addUnpinned'; path: string; name?: string }
-  /** Every member may read a private folder. */
+  /** With `isPrivate`, all other members are granted access to the folder. */
   | { do: 'share'; path: string; name?: string; isPrivate?: boolean | undefined; lean?: boolean }
   | { do: 'useSkippingClock'; zeroMs: number }
   | { do: 'fillLocked'; count: number }
@@ -59,7 +59,7 @@ countBuffersAsHeap()
 for (const channel of ['net.client.socket', 'net.server.socket'])
   subscribe(channel, (message) => sockets.add((message as { socket: Socket }).socket))
 
-// The peer reports its automatic collections only in its log.
+// Count garbage collections by wrapping `gc`, because the peer reports automatic ones only in its log.
 const { gc } = Store.prototype
 Store.prototype.gc = function (this: Store, options) {
   collections++

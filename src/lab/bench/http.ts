@@ -1,5 +1,5 @@
-// How fast the gateway of a peer gives files to whoever reads over HTTP, beside nginx with the same files from the same disk, and how
-// much later a reader gets the first byte of a file that another machine has than the fetch itself.
+// Measures how fast a peer's gateway serves files over HTTP, compared with nginx on the same files. For a file on
+// another machine, it also compares the gateway's time to first byte with that of the API's `cat`.
 import { randomFillSync } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -16,7 +16,7 @@ import { largeFile } from './workload.ts'
 
 const connections = 32
 const smallBytes = 4_096
-/** As many as a web page has, and not so many that a folder of them is one more thing to measure. */
+/** About as many files as a website has, and few enough that the directory lookup does not affect the result. */
 const smallFiles = 500
 const remoteBytes = 4 << 20
 const durationMs = 4_000

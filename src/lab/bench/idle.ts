@@ -1,5 +1,6 @@
-// `bench idle`: what three machines with open folders cost while nothing changes.
-// Each figure is the mean of the three, over consecutive periods after a rest. The clocks then skip to each of a day's batches of checks.
+// `bench idle`: what three machines with open folders cost while nothing changes. Each figure is the mean of the three,
+// measured in consecutive periods after an initial pause. Peers also run their periodic checks together, in a batch
+// every `times.batchEveryMs`. To include a day's batches, the benchmark advances the clocks to each in turn.
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
@@ -16,7 +17,7 @@ const batchesPerDay = dayMs / times.batchEveryMs
 
 export interface IdleOptions extends BenchOptions {
   folders: number
-  /** Of the rest, of each run, and of each batch. */
+  /** The duration of the initial pause, of each run, and of the measurement of each batch. */
   periodMs: number
 }
 

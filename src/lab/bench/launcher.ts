@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { heapFlags } from '../../peer/node/heap.ts'
 import { run } from './others/program.ts'
 
-export const launcher = fileURLToPath(new URL('../../cli/launch.js', import.meta.url))
+export const launcher = fileURLToPath(new URL('../../../src/cli/launch.js', import.meta.url))
 export const quiet = ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0', '--no-mdns', '--no-upnp']
 /** Linux counts CPU time in hundredths of a second. */
 const msPerTick = 10

@@ -1,5 +1,5 @@
-// What the line between machines does to a fetch: a delay, a folder that is deep, and several machines that have the same. The line
-// is slower than this machine, so that nothing here but waiting makes a difference.
+// Measures fetching over a slow network link: the effects of latency, of a deep directory tree, and of several
+// providers. The link is much slower than this machine, so the results show waiting rather than CPU time.
 
 import { randomFillSync } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import type { FetchCommand, RoleAnswer } from './fetch-role.ts'
 import { freePort } from './others/program.ts'
 import { type BenchOptions, type BenchResult, figureBeside } from './report.ts'
 import { Role } from './role.ts'
-import { type LineOptions, SlowLine } from './slow-link.ts'
+import { SlowLink, type SlowLinkOptions } from './slow-link.ts'
 import { largeFile } from './workload.ts'
 
 const bytesPerSecond = 12.5e6
@@ -16,7 +16,7 @@ const delayMs = 50
 const levels = 10
 const filesInDeep = 1_000
 const fileBytes = 4_096
-/** Ten seconds of the line would be too much for a short run. */
+/** Caps the file size, so that one transfer over the link takes well under ten seconds. */
 const sizeMost = 64 << 20
 
 type Fetching = Role<FetchCommand, RoleAnswer>
@@ -37,7 +37,7 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   for (let run = 0; run < runs; run++) {
     say(`a line with a delay: run ${run + 1} of ${runs}`)
     const length = { roundTripMs: 0, bytesPerSecond }
-    using machines = new Machines(join(directory, `run-${run}`), length, signal)
+    using machines = new SlowLinkPeers(join(directory, `run-${run}`), length, signal)
     await machines.serve([large, flat, deep])
     delayed.ceiling.values.push(sizeBytes / 1e6 / (await machines.fetchSeconds(0)))
     length.roundTripMs = delayMs
@@ -52,18 +52,18 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   return { bench: 'line', figures: [delayed, deeper, three] }
 }
 
-/** Machines that have something, each behind a line of its own, and one that fetches it. */
-class Machines implements Disposable {
+/** Peers that serve content, each behind its own slow link, and one peer that fetches from them. */
+class SlowLinkPeers implements Disposable {
   readonly #scope = new DisposableStack()
   readonly #place: string
-  readonly #length: LineOptions
+  readonly #length: SlowLinkOptions
   readonly #signal: AbortSignal
   readonly #fetcher: Fetching
   #line = ''
   #cids: string[] = []
   #fetches = 0
 
-  constructor(place: string, length: LineOptions, signal: AbortSignal) {
+  constructor(place: string, length: SlowLinkOptions, signal: AbortSignal) {
     this.#place = place
     this.#length = length
     this.#signal = signal
@@ -77,7 +77,7 @@ class Machines implements Disposable {
     this.#cids = cids
   }
 
-  /** One more machine has what is served at this index. */
+  /** Starts another provider for the path at this index of the list given to `serve`. */
   async hold(index: number): Promise<void> {
     const [line, cids] = [this.#line, [this.#cids[index]!]]
     await this.#start((given) => ({ role: 'hold', line, cids, ...given }))
@@ -93,7 +93,7 @@ class Machines implements Disposable {
   async #start(command: (given: { home: string; listen: string; announce: string }) => FetchCommand) {
     const role: Fetching = this.#scope.use(new Role('fetch-role', this.#signal))
     const port = await freePort()
-    const line = this.#scope.use(await SlowLine.open(port, this.#length))
+    const line = this.#scope.use(await SlowLink.open(port, this.#length))
     const at = (where: number) => `/ip4/127.0.0.1/tcp/${where}`
     const home = join(this.#place, `server-${port}`)
     return await role.ask(command({ home, listen: at(port), announce: at(line.port) }))

@@ -1,10 +1,10 @@
-// Two ways to put work on something and time it. Closed: so much in flight at any time, which shows how much can be done.
-// Open: so much per second whatever becomes of it, which shows how long each takes for callers who do not wait for others.
+// Two load generators. A closed loop keeps a fixed number of operations in flight, and measures throughput. An open
+// loop starts operations at a fixed rate whether or not earlier ones have finished, and measures latency.
 import { type Clock, sleep } from '../../base/clock.ts'
 
 const paceMs = 1
 
-/** More than this unanswered means that the load cannot be carried. */
+/** An open loop fails as overloaded if more operations than this are outstanding. */
 const unansweredMax = 10_000
 
 /** Does `work` for `durationMs` with `inFlight` at a time; returns how many were done per second. */
@@ -23,8 +23,8 @@ export async function closedLoop(
 }
 
 /**
- * Starts `work` `perSecond` times a second for `durationMs`; returns how long each took, milliseconds, counted from when it
- * was due, so that one that had to wait for its turn is not flattered. Timers make that up to a millisecond too much.
+ * Starts `work` `perSecond` times a second for `durationMs`, and returns the latencies in milliseconds. Each counts
+ * from the scheduled start, so it includes queuing delay. Timer resolution adds up to a millisecond.
  */
 export async function openLoop(
   clock: Clock,
@@ -42,7 +42,7 @@ export async function openLoop(
       continue
     }
     const one = work().then(() => void tookMs.push(clock.monotonicMs() - dueMs))
-    // What fails is heard of at the end.
+    // `Promise.all` below reports failures.
     one.catch(() => {})
     all.push(one)
     if (all.length - tookMs.length > unansweredMax) throw new Error(`${perSecond.toFixed(0)} per second are too many`)
@@ -51,7 +51,7 @@ export async function openLoop(
   return tookMs
 }
 
-/** The value that 99 of 100 do not exceed. */
+/** The 99th percentile. */
 export function p99(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b)
   return sorted[Math.ceil(sorted.length * 0.99) - 1] ?? Number.NaN

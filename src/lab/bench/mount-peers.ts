@@ -8,19 +8,19 @@ import { benchBucket, startPeer } from './s3-clusters.ts'
 export interface Pair {
   scope: AsyncDisposableStack
   directory: string
-  /** Its home. */
+  /** The server's home directory. */
   server: string
-  /** Its home. */
+  /** The laptop's home directory. */
   laptop: string
   webdav: string
-  /** Those on the laptop. */
+  /** The laptop's processes. */
   programs: Program[]
 }
 
-/** Returns the path of the mount, which ends with the pair. */
+/** Mounts the folder until the pair's scope is disposed of, and returns the mount point. */
 export type Mounter = (pair: Pair) => Promise<string>
 
-/** Calls the API, which takes no time to start as a command does. With a body, `route` carries the arguments. */
+/** Calls the HTTP API, which avoids the CLI's startup time. If `given` is a buffer, put the arguments in `route`. */
 export async function call<T>(home: string, route: string, given: object | Buffer<ArrayBuffer> = {}): Promise<T> {
   const { address, token } = JSON.parse(await readFile(join(home, 'api.json'), 'utf8'))
   const [type, body] = Buffer.isBuffer(given)
@@ -91,7 +91,7 @@ export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'):
   return (kibibytes * 1024) / 1e6
 }
 
-/** The read-only pages of Node.js itself that such a sum has twice, because the peer and its child share them. */
+/** The read-only pages of Node.js that `megabytesOf` counts twice, because the peer and its child share them. */
 export async function sharedMegabytesOf({ programs }: Pair): Promise<number> {
   const { pid } = programs[0]!
   const child = Number.parseInt(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => ''), 10)

@@ -1,4 +1,4 @@
-// The rows of `bench mount`. Each checks what it has read or written.
+// The scenarios ("rows") of `bench mount`. Each verifies the data that it has read or written.
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -47,7 +47,7 @@ export async function entryOf(home: string, file: string): Promise<FolderEntry |
   return entries.find((entry) => entry.name === file)
 }
 
-/** The file stays open until nothing more arrives, so that all read-ahead is counted. */
+/** Measures the bytes fetched for one read in the middle of a file. It waits until all read-ahead has arrived. */
 async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
   const received = async (): Promise<number> =>
     (await call<{ bytesReceived: number }>(pair.laptop, 'status')).bytesReceived
@@ -67,12 +67,12 @@ async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): P
   return [{ what, unit: 'MB', value: (after - before) / 1e6 }]
 }
 
-/** Here the check is part of the time: a second read would not check the bytes of the first. */
+/** Times a sequential read. Verification is included, because a second read would not verify the timed bytes. */
 async function read({ large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
   return readRate(sizeBytes, await secondsOf(() => requireSame(large, join(mount, 'large'), signal)))
 }
 
-/** Through the API, so that the start of a command does not lower the ceiling. */
+/** The baseline for `read`. It uses the API, so that the CLI's startup time is not counted. */
 export async function get({ pair, large, sizeBytes, signal }: Trial): Promise<Measured[]> {
   const [ref, path] = [(await entryOf(pair.laptop, 'large'))!.cid, join(pair.directory, 'fetched')]
   const seconds = await secondsOf(() => call(pair.laptop, 'get', { ref, output: path }))
@@ -97,7 +97,7 @@ async function requireSame(original: string, copy: string, signal: AbortSignal):
   }
 }
 
-/** Runs a command that must print so many lines that begin with the mode of a file. */
+/** Runs a listing command such as `ls -l`, and throws unless it prints `count` regular files. */
 async function requireFiles(count: number, command: string, args: string[], signal: AbortSignal): Promise<void> {
   const env = { ...process.env, LC_ALL: 'C' }
   const { stdout } = await run(command, args, { env, signal, maxBuffer: Number.POSITIVE_INFINITY })
@@ -150,7 +150,7 @@ async function walk({ pair, signal }: Trial, mount: string, count: number): Prom
   ]
 }
 
-/** Replaces a file whose attributes the kernel has just cached, which is the worst case. */
+/** Times how soon a remote change appears, in the worst case: the kernel has just cached the file's attributes. */
 async function change({ pair, signal }: Trial, mount: string): Promise<Measured[]> {
   const [file, times] = ['files/file-0', [] as number[]]
   const path = join(mount, file)

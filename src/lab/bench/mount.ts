@@ -1,5 +1,5 @@
-// `bench mount`: `potluck mount` beside `rclone mount` of the same peer's WebDAV. Every measurement has new peers, so no cache of
-// the laptop is warm.
+// `bench mount`: compares `potluck mount` with `rclone mount` of the same peer's WebDAV server. Every measurement
+// starts new peers, so the mounting peer's caches are cold.
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { platform } from '../../base/platform.ts'
@@ -31,7 +31,7 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
     const row = all[name]!
     const contenders: Record<string, Measure> = { 'potluck mount': through(mountPotluck, row) }
     if (name === 'read') contenders['potluck get'] = get
-    // rclone notices a change when its cache of the directory expires, after five minutes.
+    // Skip rclone for `change`: it notices a change only when its directory cache expires, after five minutes.
     if (rclone && name !== 'change') contenders['rclone mount'] = through((pair) => mountRclone(rclone, pair), row)
     figures.push(...(await compare({ ...options, large, say: (text) => say(`${name}: ${text}`) }, row, contenders)))
   }
@@ -46,7 +46,7 @@ function through(mounter: Mounter, { measure }: Row): Measure {
   }
 }
 
-/** The first contender is the one that the figures are about. */
+/** Runs a scenario with each contender. The first gives the main figures, and the others are shown for comparison. */
 async function compare(setting: Setting, row: Row, contenders: Record<string, Measure>): Promise<Figure[]> {
   const columns = Object.entries(contenders).map(([what, measure]) => ({ what, measure, runs: [] as Measured[][] }))
   for (let run = 1; run <= setting.runs; run++)

@@ -1,19 +1,20 @@
-// The process of `bench repair` that only plans: one driver with very many pins, whose members are made up and answer at once.
-// It is a process of its own so that the memory seen is the driver's and nobody else's. Messages are encoded and decoded as
-// they would be for a line; only the line, and the disk below the records, are not there.
+// The child process of `bench repair` that measures planning: one coordinator with very many pins, and fake members
+// that answer at once. A separate process isolates the coordinator's memory use. Messages are encoded and decoded as
+// usual, but there is no network and no disk.
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { systemClock } from '../../base/clock.ts'
+import type { StepResult } from '../../base/worker.ts'
+import { Coordinator } from '../../content/pins/coordinator/coordinator.ts'
+import type { TrackedPin } from '../../content/pins/coordinator/tracked-pin.ts'
+import { encodePin, pinKey, withRequest } from '../../content/pins/pin.ts'
+import type { PinRecord } from '../../content/pins/ports.ts'
+import { viewOf } from '../../content/placement/ring.ts'
 import { Block, codecs } from '../../core/block.ts'
 import type { Member, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { newIdentity, peerIdOf } from '../../network/p2p/identity.ts'
-import { Coordinator } from '../../content/pins/coordinator/coordinator.ts'
-import type { TrackedPin } from '../../content/pins/coordinator/tracked-pin.ts'
-import { encodePin, pinKey, withWish } from '../../content/pins/pin.ts'
-import type { PinRecord } from '../../content/pins/ports.ts'
-import { viewOf } from '../../content/placement/ring.ts'
 import { coordinatorPorts, heldAnswer } from '../sim/scale/coordinator-ports.ts'
 import { answerParent } from './role.ts'
 
@@ -23,13 +24,13 @@ export interface PlanningCommand {
 }
 
 export interface PlanningAnswer {
-  /** Deciding for every pin, after a member has gone, who shall hold it: the new ring included. */
+  /** The time to choose the holders of every pin after a member is lost, including building the new ring. */
   planSeconds: number
-  /** Pins that get a new holder by that. */
+  /** The number of pins that get a new holder. */
   moves: number
-  /** The rounds in which the driver asks the new holders and names them, until nothing is left to do. */
+  /** The time for the coordinator to ask all new holders and record them. */
   roundSeconds: number
-  /** What the driver and its pins take at most, a round that is under way included and garbage left out. */
+  /** The peak memory of the coordinator and its pins, including a round in progress and excluding garbage. */
   heapBytes: number
 }
 
@@ -45,19 +46,19 @@ const collect = runInNewContext('gc') as () => void
 answerParent(measure)
 
 async function measure({ pins, members: count }: PlanningCommand): Promise<PlanningAnswer> {
-  const world = new World(count)
+  const world = new FakeCluster(count)
   const before = usedBytes()
   const coordinator = world.coordinator()
-  for (let pin = 0; pin < pins; pin++) coordinator.follow(world.wished(pin))
+  for (let pin = 0; pin < pins; pin++) coordinator.follow(world.requested(pin))
   await settle(coordinator)
   world.loseOne()
   const startedMs = clock.monotonicMs()
   let moves = 0
-  for (const driven of coordinator.coordinated()) moves += coordinator.plan(driven).toAdd.length
+  for (const tracked of coordinator.coordinated()) moves += coordinator.plan(tracked).toAdd.length
   const plannedMs = clock.monotonicMs()
   await settle(coordinator)
   const settledMs = clock.monotonicMs()
-  // Once more, to see what is in use while a round is under way.
+  // Run again, to measure memory during a round.
   let heapBytes = usedBytes() - before
   world.loseOne()
   world.onCall = () => {
@@ -73,17 +74,30 @@ async function measure({ pins, members: count }: PlanningCommand): Promise<Plann
   }
 }
 
-/** Drives whatever it knows of: in a cluster so many pins have more than one driver. */
+/** Coordinates every pin that it follows. A real cluster would divide the pins among its members. */
 class CoordinatorOfAll extends Coordinator {
-  override coordinates(driven: TrackedPin): boolean {
-    super.coordinates(driven)
+  readonly #keys = new Set<string>()
+
+  override follow(record: PinRecord): void {
+    this.#keys.add(record.key)
+    super.follow(record)
+  }
+
+  override coordinated(): Iterable<TrackedPin> {
+    return this.#keys.values().map((key) => this.get(key)!)
+  }
+
+  override coordinates(tracked: TrackedPin): boolean {
+    super.coordinates(tracked)
     return true
   }
 }
 
 async function settle(coordinator: Coordinator): Promise<void> {
   const { signal } = new AbortController()
-  while ((await coordinator.step(signal)).next !== 'later');
+  // A delay of one millisecond means that the coordinator has more pins to process.
+  const isDone = (result: StepResult): boolean => result.next === 'later' && result.delayMs > 1
+  while (!isDone(await coordinator.step(signal)));
 }
 
 function usedBytes(): number {
@@ -92,8 +106,8 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers
 }
 
-/** Members that hold whatever they are asked to, and records that are there as soon as they are written. */
-class World {
+/** A fake cluster in which members accept every request to hold a pin, and record writes take effect at once. */
+class FakeCluster {
   /** Called before every message. */
   onCall = () => {}
   readonly #all: readonly Member[]
@@ -127,16 +141,16 @@ class World {
     return coordinator
   }
 
-  /** The record of a pin that one of the members has just wished for. */
-  wished(index: number): PinRecord {
+  /** The record of a new pin with one member's pin request. */
+  requested(index: number): PinRecord {
     const { cid } = Block.of(codecs.raw, Buffer.from(String(index)))
     const id = Buffer.from(String(index).padStart(12, '0')).toString('base64url')
     const by = this.#all[index % this.#all.length]!.peer
-    const pin = withWish(undefined, cid, pinBytes, { id, by, copies, expiresMs: undefined, offload: false })
+    const pin = withRequest(undefined, cid, pinBytes, { id, by, copies, expiresMs: undefined, offload: false })
     return recordOf(pinKey(cid), encodePin(pin))
   }
 
-  /** The last of the members is forgotten; the first one is the driver. */
+  /** Removes the last of the initial members, if it is still there. The first is the coordinator. */
   loseOne(): void {
     this.#members.delete(this.#all.at(-1)!.peer)
     this.#view = viewOf([...this.#members.values()])

@@ -1,5 +1,6 @@
-// What a private folder costs beside a plain one, in the same run: the time from sharing until a second machine has all files,
-// and the space on a reader and on a holder that does not open the folder. Each folder gets three new processes.
+// Compares the cost of a private folder with that of a plain one: the time from sharing until a second machine has all
+// files, and the disk space on a reader and on a holder that does not open the folder. Each folder gets three new
+// processes.
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
@@ -93,13 +94,13 @@ async function measure({ source, work, files, isPrivate, signal }: Run): Promise
   }
 }
 
-/** Those that have their final names. */
+/** The paths of all files below a directory, except temporary ones. */
 async function filesIn(directory: string): Promise<string[]> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
   return entries.flatMap((one) => (one.isFile() && !/^[.~]/.test(one.name) ? [join(one.parentPath, one.name)] : []))
 }
 
-/** Allocated space, the catalog included. */
+/** The disk space allocated to the blocks and the catalog of a home directory. */
 async function megabytesIn(home: string): Promise<number> {
   let bytes = 0
   for (const part of ['blocks', 'catalog'])

@@ -1,4 +1,5 @@
-// A bare libp2p stream that stores nothing, which is the ceiling of a transfer. The request is the number of bytes, as text.
+// Transfers bytes over a bare libp2p stream without storing them, as an upper bound for fetch throughput. The request
+// is the number of bytes, as text.
 import type { Channel } from '../../core/ports.ts'
 
 export const rawProtocol = '/potluck/bench-raw/1.0.0'
@@ -12,7 +13,7 @@ export async function sendRaw(channel: Channel, newPiece: (length: number) => Ui
   await channel.close()
 }
 
-/** `what` names the stream in the error if it ends early. */
+/** Requests `sizeBytes` and discards them. `what` names the stream in the error if it ends early. */
 export async function receiveRaw(channel: Channel, sizeBytes: number, what: string): Promise<void> {
   await channel.write([Buffer.from(String(sizeBytes))])
   let received = 0

@@ -1,35 +1,35 @@
-// A process of `bench reach`: a relay, a peer that only relays bring anybody to, or one that dials such a peer. It does one
-// thing after the other, as its parent says, and measures on its own clock.
+// A child process of `bench reach`: a relay, a peer that is reachable only through a relay, or a peer that dials it. It
+// runs its parent's commands one at a time and times them itself.
 
 import { randomBytes } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
 import { type Clock, sleep, systemClock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import { openStore, type Store } from '../../content/store/open.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { Block, codecs } from '../../core/block.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { BlocksSupplier } from '../../network/exchange/blocks-client.ts'
 import { blocksProtocol } from '../../network/exchange/blocks-protocol.ts'
 import { serveBlocks } from '../../network/exchange/blocks-server.ts'
-import { newHeld } from '../../network/exchange/memory-budgets.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
+import { newMemoryBudgets } from '../../network/exchange/memory-budgets.ts'
 import { type Host, openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import { secretsOf } from '../../network/p2p/secrets/secrets.ts'
-import { openStore, type Store } from '../../content/store/open.ts'
 import { rawProtocol, receiveRaw, sendRaw } from './raw-stream.ts'
 import { answerParent } from './role.ts'
 
 export type ReachCommand =
   | { do: 'open'; directory: string; listen: string[]; bootstrap: string[]; identity?: string; announce?: string[] }
-  /** Waits until it has a place at a relay. */
+  /** Waits until the peer has a relay reservation. */
   | { do: 'place' }
-  /** The first block of a peer, on a new connection or on the one that there is. */
+  /** Fetches one block from a peer, connecting first if necessary. */
   | { do: 'block'; peer: PeerId; addresses: string[] }
   | { do: 'connect'; address: string }
   | { do: 'transfer'; peer: PeerId; addresses: string[]; bytes: number }
-  /** How much it has relayed. */
+  /** Reports the number of bytes relayed. */
   | { do: 'relayed' }
   | { do: 'close' }
 
@@ -45,7 +45,7 @@ const clock: Clock = systemClock
 const pollMs = 5
 const block = Block.of(codecs.raw, new Uint8Array(64 * 1024).fill(7))
 let host: Host | undefined
-/** Kept while the process lives, as what it remembers of others. */
+/** Stays open when the host is reopened, so that the host remembers the peers it has met. */
 let store: Store | undefined
 
 answerParent<ReachCommand, ReachAnswer>(async (command) => {
@@ -90,7 +90,7 @@ async function open(command: ReachCommand & { do: 'open' }): Promise<ReachAnswer
   const serving = {
     store,
     clock: systemClock,
-    held: newHeld(),
+    held: newMemoryBudgets(),
     upload: { bytesPerSecond: Number.POSITIVE_INFINITY },
     onSent: () => {},
   }

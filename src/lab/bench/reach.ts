@@ -1,15 +1,15 @@
-// How well a peer is reached that nobody can dial: round trips to its first block over slow lines, what a relay costs beside
-// a direct connection, and how long it cannot be reached when its only relay dies and comes back. Each peer is a process of
-// its own on loopback.
+// Measures access to a peer that cannot be dialed directly: the round trips until its first block arrives over slow
+// links, relayed against direct throughput, and the outage when its only relay restarts. Each peer is a separate
+// process on loopback.
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { freePort } from './others/program.ts'
 import type { ReachAnswer, ReachCommand } from './reach-role.ts'
 import { type BenchOptions, type BenchResult, figure, figureBeside } from './report.ts'
 import { Role } from './role.ts'
-import { SlowLine } from './slow-link.ts'
+import { SlowLink } from './slow-link.ts'
 
-/** Of a round trip from one end to the other: each of the two lines to the relay makes up a half. */
+/** The end-to-end round-trip time. Each of the two links to the relay contributes half. */
 const roundTripMs = 100
 /** How long, and how often, a peer is dialed after its relay has restarted. */
 const recoveryMaxMs = 120_000
@@ -27,7 +27,7 @@ export async function benchReach(options: BenchOptions): Promise<BenchResult> {
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
     const directory = join(options.directory, String(run))
-    const far = await overSlowLines({ ...options, directory })
+    const far = await overSlowLinks({ ...options, directory })
     warm.values.push(far.warm)
     cold.values.push(far.cold)
     const near = await onLoopback({ ...options, directory })
@@ -47,14 +47,14 @@ async function openRelay(relay: Peer, directory: string, listen = anyPort, ident
   return { address, port: portOf(address), peer: opened.peer!, identity: opened.identity! }
 }
 
-async function overSlowLines({ directory, signal }: BenchOptions): Promise<{ warm: number; cold: number }> {
+async function overSlowLinks({ directory, signal }: BenchOptions): Promise<{ warm: number; cold: number }> {
   using relay: Peer = new Role('reach-role', signal)
   using hidden: Peer = new Role('reach-role', signal)
   const port = await freePort()
   const link = { roundTripMs: roundTripMs / 2, handshakeMs: roundTripMs / 2, bytesPerSecond: Infinity }
-  using near = await SlowLine.open(port, link)
-  using far = await SlowLine.open(port, link)
-  // It tells nobody of the quick way to it.
+  using near = await SlowLink.open(port, link)
+  using far = await SlowLink.open(port, link)
+  // The relay announces only the slow link's address, so that no peer bypasses the link.
   const { peer = '' } = await relay.ask({
     do: 'open',
     directory: join(directory, 'slow-relay'),
@@ -74,19 +74,19 @@ async function overSlowLines({ directory, signal }: BenchOptions): Promise<{ war
     await dialer.ask({ do: 'close' })
     return (seconds * 1000) / roundTripMs
   }
-  // Programs that have just started are slower, whatever they do.
+  // Warm up, because newly started processes are slower.
   await measure('slow-first', true)
   return { warm: await measure('slow-warm', true), cold: await measure('slow-cold', false) }
 }
 
-interface Near {
+interface LoopbackResult {
   firstBlockMs: number
   direct: number
   relayed: number
   againSeconds: number
 }
 
-async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promise<Near> {
+async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promise<LoopbackResult> {
   using hidden: Peer = new Role('reach-role', signal)
   using dialer: Peer = new Role('reach-role', signal)
   using killed: Peer = new Role('reach-role', signal)
@@ -102,11 +102,11 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   await dialer.ask({ do: 'close' })
   await dialer.ask({ do: 'open', directory: at('dialer-warm'), listen: anyPort, bootstrap: [] })
   const first = await dialer.ask({ do: 'block', ...toRelay })
-  // The first of all is slower, whichever way it goes.
+  // Warm up, because the first transfer is slower on either route.
   await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   const direct = await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   await dialer.ask({ do: 'close' })
-  // Listening nowhere and asking at once: otherwise the two have found a direct way by the time they are asked.
+  // The dialer does not listen and transfers at once. Otherwise the peers would upgrade to a direct connection.
   await dialer.ask({ do: 'open', directory: at('dialer-hidden'), listen: [], bootstrap: [] })
   const relayed = await dialer.ask({ do: 'transfer', ...through, bytes: sizeBytes })
   const { relayedBytes = 0 } = await killed.ask({ do: 'relayed' })
@@ -123,7 +123,7 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   return { firstBlockMs: (first.seconds ?? 0) * 1000, direct: rate(direct), relayed: rate(relayed), againSeconds }
 }
 
-// Nobody told it that the relay is back: it tries until it gets through.
+// Retries until a block arrives, because the dialer is not notified when the relay is back.
 async function reach(
   dialer: Peer,
   directory: string,

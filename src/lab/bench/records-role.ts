@@ -1,36 +1,39 @@
-// One of the processes of `bench records`: a member of a small cluster on this machine that writes, reads, watches and notices
-// as its parent says. How a member is made is in one place, `openMember`; everything else goes through what it gives.
+// A child process of `bench records`: one member of a local cluster. On its parent's command it writes, reads or
+// watches records, or waits to detect a dead member.
 import { systemClock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
+import { linksOf } from '../../content/files/unixfs/links.ts'
+import type { Records } from '../../content/records/records.ts'
+import { openStore } from '../../content/store/open.ts'
 import { openCalls } from '../../core/calls/calls.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Calls, Membership, Table } from '../../core/ports.ts'
-import { linksOf } from '../../content/files/unixfs/links.ts'
 import { openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import { secretsOf } from '../../network/p2p/secrets/secrets.ts'
 import { openCluster } from '../../peer/node/cluster.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
-import type { Records } from '../../content/records/records.ts'
-import { openStore } from '../../content/store/open.ts'
 import { closedLoop, openLoop } from './load.ts'
 import { until } from './others/program.ts'
 import { answerParent } from './role.ts'
 
-/** What is done over and over; `table` and `echo` are the limits of this machine for writes and reads. */
+/**
+ * The operation to repeat. `swap` and `create` are compare-and-sets, and `news` is a watched write. `table` and `echo`
+ * are the baselines for writes and reads.
+ */
 export type Work = 'write' | 'swap' | 'create' | 'read' | 'news' | 'table' | 'echo'
 
 export type RecordsCommand =
   /** Becomes a member; the secret is base64. */
   | { do: 'open'; home: string; secret: string; bootstrap: string[]; zone: string; capacity: number }
-  /** Waits until so many members are known, alive and settled. */
+  /** Waits until this number of members is alive and the ring has settled. */
   | { do: 'gather'; members: number }
   | { do: 'closed'; work: Work; inFlight: number; durationMs: number }
   | { do: 'open-loop'; work: Work; perSecond: number; durationMs: number }
   | { do: 'watch' }
-  /** Waits until so many news have come, `waitMs` at most. */
+  /** Waits at most `waitMs` for `count` watch notifications. */
   | { do: 'watched'; count: number; waitMs: number }
   /** Waits until a member is shown dead. */
   | { do: 'notice'; peer: PeerId }
@@ -39,9 +42,9 @@ export interface RecordsAnswer {
   peer?: PeerId
   address?: string
   perSecond?: number
-  /** How long each took, milliseconds. */
+  /** The latency of each operation or notification. */
   tookMs?: number[]
-  /** Wall time; all processes are on one machine. */
+  /** When the member was seen dead. Wall-clock times are comparable, because all processes are on one machine. */
   noticedMs?: number
 }
 
@@ -51,7 +54,7 @@ interface BenchMember {
   records: Pick<Records, 'get' | 'put' | 'watch' | 'status'>
   /** A table of this member's store. */
   table: Table
-  /** Sends requests to others, who send them back. */
+  /** A protocol whose response repeats the request. */
   echo: Calls
 }
 
@@ -97,11 +100,11 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
   }
 }
 
-/** A member as a peer on this machine is one: real disk, real sockets on loopback. */
+/** Opens a member with a real store on disk and real loopback sockets. */
 async function openMember(command: RecordsCommand & { do: 'open' }): Promise<BenchMember> {
   const { home, secret, bootstrap, zone, capacity } = command
   const common = { clock: systemClock, random: systemRandom, log: silentLog }
-  // Nothing is closed: the process is killed when it has served.
+  // The scope is never closed, because the parent kills this process.
   const scope = new Scope()
   const store = scope.use(await openStore({ ...common, linksOf }, { directory: home }))
   const secrets = secretsOf({ kind: 'member', bytes: Buffer.from(secret, 'base64') })
@@ -164,7 +167,7 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
   }
 }
 
-/** How long each news took; one that has not come counts as the whole wait. */
+/** The latency of each watch notification. A missing notification counts as `waitMs`. */
 async function watched(count: number, waitMs: number): Promise<number[]> {
   await until('all news have come', async () => newsMs.length >= count, waitMs).catch(() => {})
   return [...newsMs, ...Array.from({ length: Math.max(0, count - newsMs.length) }, () => waitMs)]

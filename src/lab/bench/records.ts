@@ -1,6 +1,6 @@
-// How fast records are, with three members of a cluster as three processes on this machine: quorum writes and reads of 100
-// bytes, how long they take at half that load, when others hear of a write, and when a killed member is noticed. Beside
-// them what the machine gives in the same run: durable writes to one catalog, and requests over the same connections.
+// Measures records in a cluster of three local processes: the throughput of 100-byte quorum writes and reads, their
+// latency at half that load, the delay of watch notifications, and the time to detect a killed member. The baselines
+// are durable writes to one catalog, and echo requests over the same connections.
 import { join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -26,7 +26,7 @@ interface Member {
 
 interface Cluster extends Disposable {
   members: Member[]
-  /** Starts one more process and waits until all know it. */
+  /** Starts one more member, and waits until all members know each other. */
   join(name: string, capacity: number): Promise<Member>
 }
 
@@ -37,8 +37,8 @@ export async function benchRecords({ directory, runs, signal, say }: BenchOption
     using cluster = startCluster(join(directory, `cluster-${run}`), signal)
     for (const name of ['a', 'b', 'c']) await cluster.join(name, capacity)
     await measureLoad(cluster.members[0]!.role, figures)
-    await measureNews(cluster, figures)
-    await measureNotice(cluster, figures)
+    await measureWatchDelay(cluster, figures)
+    await measureFailureDetection(cluster, figures)
   }
   return { bench: 'records', figures: Object.values(figures) }
 }
@@ -79,7 +79,7 @@ async function measureLoad(member: MemberRole, figures: Figures): Promise<void> 
   }
 }
 
-async function measureNews(cluster: Cluster, figures: Figures): Promise<void> {
+async function measureWatchDelay(cluster: Cluster, figures: Figures): Promise<void> {
   const [writer, ...owners] = cluster.members as [Member, ...Member[]]
   const other = await cluster.join('d', 0)
   for (const { role } of [...owners, other]) await role.ask({ do: 'watch' })
@@ -90,7 +90,7 @@ async function measureNews(cluster: Cluster, figures: Figures): Promise<void> {
   figures.newsAtOthers.values.push(p99(await heard(other)))
 }
 
-async function measureNotice({ members }: Cluster, figures: Figures): Promise<void> {
+async function measureFailureDetection({ members }: Cluster, figures: Figures): Promise<void> {
   const [first, second, killed] = members as [Member, Member, Member]
   const { peer } = killed
   const notices = [first, second].map(({ role }) => role.ask({ do: 'notice', peer }))

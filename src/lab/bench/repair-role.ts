@@ -1,6 +1,5 @@
-// One of the processes of `bench repair`: a peer like any other, in a private cluster on loopback, that adds, fetches and
-// says how far it is as its parent tells it. It does so through the peer's own API alone, so that what is measured is what a
-// user gets.
+// A child process of `bench repair`: an ordinary peer in a private cluster on loopback, which adds, fetches and reports
+// progress on its parent's command. It uses only the peer's API, so the results are those that a user would get.
 import { randomFillSync } from 'node:crypto'
 import type { Status } from '../../api/peer.ts'
 import type { Config } from '../../peer/home/config.ts'
@@ -12,32 +11,32 @@ import { secondsOf, until } from './others/program.ts'
 import { answerParent } from './role.ts'
 
 export type RepairCommand =
-  /** Opens the home's peer, or opens it again with another budget, and joins the cluster of the line if one is given. */
+  /** Opens the peer, or reopens it with another repair rate. Joins a cluster if the invite `line` is given. */
   | { do: 'open'; home: string; line?: string; zone: string; capacity: number; bytesPerSecond: number; graceMs: number }
-  /** Waits until so many members are seen alive, this one included. */
+  /** Waits until `alive` members are alive, including this one. */
   | { do: 'gather'; alive: number }
-  /** Adds so many files of random bytes, with so many copies, and leaves the cluster once all are held. */
+  /** Adds `pins` random files, and leaves the cluster once each has `copies` copies. */
   | { do: 'give'; pins: number; pinBytes: number; copies: number }
   /** Adds random files that nobody pins. */
   | { do: 'serve'; files: number; sizeBytes: number }
-  /** Fetches it into the store, durably, and writes nothing else. */
+  /** Fetches content durably into the store, without writing an output file. */
   | { do: 'fetch'; cid: string }
   | { do: 'get'; cid: string; output: string }
   | { do: 'look' }
-  /** Reads the state of all pins: how many there are, and how many copies the worst off of them has. */
+  /** Reports the number of pins, and the lowest number of copies that any has. */
   | { do: 'list' }
 
 export interface RepairAnswer {
   line?: string
   cids?: string[]
   seconds?: number
-  look?: Look
+  look?: ReplicaCounters
   pins?: number
   copies?: number
 }
 
-/** What one member holds and drives. */
-export interface Look {
+/** One member's counters for the pins that it holds and coordinates. */
+export interface ReplicaCounters {
   pins: number
   heldBytes: number
   reservedBytes: number
@@ -75,7 +74,7 @@ async function answer(command: RepairCommand): Promise<RepairAnswer> {
     case 'get':
       return { seconds: await secondsOf(() => own.get(command.cid, { output: command.output })) }
     case 'look':
-      return { look: lookAt(await statusOf(own)) }
+      return { look: countersOf(await statusOf(own)) }
     case 'list': {
       const held: number[] = []
       for await (const pin of own.pinList()) if (pin.size !== null) held.push(pin.held)
@@ -109,7 +108,7 @@ async function give(own: LocalPeer, { pins, pinBytes, copies }: RepairCommand & 
   await own.leave()
 }
 
-/** What is exported is first brought here whole. */
+/** Fetches a DAG into the store by starting an export, which fetches everything before it yields its first bytes. */
 async function fetched(own: LocalPeer, cid: string): Promise<void> {
   for await (const _bytes of own.exportCar(cid)) return
 }
@@ -123,7 +122,7 @@ async function statusOf(own: LocalPeer): Promise<Status> {
   return (await own.status()) as Status
 }
 
-function lookAt({ replicas, bytesReceived = 0 }: Status): Look {
+function countersOf({ replicas, bytesReceived = 0 }: Status): ReplicaCounters {
   const { pins = 0, heldBytes = 0, reservedBytes = 0, underReplicated = 0 } = replicas ?? {}
   return { pins, heldBytes, reservedBytes, underReplicated, bytesReceived }
 }

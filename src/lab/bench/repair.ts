@@ -1,39 +1,38 @@
-// How fast lost copies come back: five members of a cluster as five processes on this machine, in two zones, hold pins that a
-// sixth gave them before it left. One is killed; beside the rate at which the others copy what it held stands a fetch from
-// one peer by another in the same run. Then a second one is killed, repair gets a budget, and it is seen what that costs those
-// who read meanwhile. Last, how long a driver thinks about very many pins.
+// Measures how fast lost copies are repaired. Five local processes in two zones hold pins that a sixth added before it
+// left. One is killed, and the repair rate is compared with a plain fetch. Then the rate is limited and a second is
+// killed, to measure how much repair slows reads. Last, it times a coordinator's planning for very many pins.
 import { join } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { formatSize } from '../../core/units.ts'
 import type { PlanningAnswer, PlanningCommand } from './planning-role.ts'
-import type { Look, RepairAnswer, RepairCommand } from './repair-role.ts'
+import type { RepairAnswer, RepairCommand, ReplicaCounters } from './repair-role.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside, median } from './report.ts'
 import { Role } from './role.ts'
 
 export interface RepairOptions extends BenchOptions {
-  /** Contents that are held, and their bytes together. */
+  /** The number of pins. `pinnedBytes` is their total size. */
   pins: number
   pinnedBytes: number
-  /** The budget of each member while others read, bytes per second. */
+  /** Each member's repair rate limit while reads are measured, in bytes per second. */
   budget: number
-  /** Pins of the driver that only plans. */
+  /** The number of pins in the planning measurement. */
   plannedPins: number
-  /** A holder that is away for longer is replaced, also one that has only stalled on a busy machine. */
+  /** A holder that is offline for longer is replaced, even if it has only stalled on a busy machine. */
   graceMs?: number
 }
 
 type MemberRole = Role<RepairCommand, RepairAnswer>
 
-/** The first to be killed has two others in its zone, which share its part; the second one has one. */
-const places = { a: 'attic', b: 'attic', c: 'attic', d: 'cellar', e: 'cellar' } as const
-type Name = keyof typeof places
-const names = Object.keys(places) as Name[]
+/** Each member's zone. `c` is killed first, and `a` and `b` take over its pins; then `d` takes over those of `e`. */
+const zoneByName = { a: 'attic', b: 'attic', c: 'attic', d: 'cellar', e: 'cellar' } as const
+type Name = keyof typeof zoneByName
+const names = Object.keys(zoneByName) as Name[]
 
 const copies = 2
 const capacity = 100e9
 const reads = 3
-const lookEveryMs = 50
+const pollMs = 50
 const repairMs = 1_800_000
 const plannedMembers = [20, 500]
 
@@ -42,7 +41,7 @@ export async function benchRepair(options: RepairOptions): Promise<BenchResult> 
   const figures = emptyFigures(options)
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
-    using cluster = new Cluster(join(directory, `cluster-${run}`), graceMs, signal)
+    using cluster = new RepairCluster(join(directory, `cluster-${run}`), graceMs, signal)
     await cluster.start(options)
     await measureRepair(cluster, options, figures)
     await measureReading(cluster, options, figures)
@@ -71,7 +70,7 @@ function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
 
 type Figures = ReturnType<typeof emptyFigures>
 
-async function measureRepair(cluster: Cluster, options: RepairOptions, figures: Figures): Promise<void> {
+async function measureRepair(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, pins, say } = options
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: reads, sizeBytes })
   const fetched: number[] = []
@@ -82,10 +81,10 @@ async function measureRepair(cluster: Cluster, options: RepairOptions, figures: 
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
   cluster.kill('c')
-  const startedMs = await cluster.until('the first pin is given to another', (looks) =>
-    [...looks].some(([name, { pins }]) => pins > before.get(name)!.pins),
+  const startedMs = await cluster.until('the first pin is given to another', (counters) =>
+    [...counters].some(([name, { pins }]) => pins > before.get(name)!.pins),
   )
-  const endedMs = await cluster.until('every pin is held again', (looks) => isWhole(looks, pins))
+  const endedMs = await cluster.until('every pin is held again', (counters) => isReplicated(counters, pins))
   const after = await cluster.look()
   await cluster.confirm(pins)
   say(
@@ -103,7 +102,7 @@ async function measureRepair(cluster: Cluster, options: RepairOptions, figures: 
   figures.copied.ceiling.values.push(lost.heldBytes / 1e6)
 }
 
-async function measureReading(cluster: Cluster, options: RepairOptions, figures: Figures): Promise<void> {
+async function measureReading(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, budget, say } = options
   say(`repair gets a budget of ${formatSize(budget)}/s`)
   await cluster.reopen(budget)
@@ -124,33 +123,36 @@ async function measureReading(cluster: Cluster, options: RepairOptions, figures:
   const before = await cluster.look()
   requireHolder(before, 'e')
   cluster.kill('e')
-  await cluster.until('the first pin is given to another', (looks) => looks.get('d')!.pins > before.get('d')!.pins)
-  const beside = await readAll()
-  if (isWhole(await cluster.look(), options.pins))
+  await cluster.until(
+    'the first pin is given to another',
+    (counters) => counters.get('d')!.pins > before.get('d')!.pins,
+  )
+  const duringRepair = await readAll()
+  if (isReplicated(await cluster.look(), options.pins))
     throw new Error('the repair was over before all was read: give more bytes to pin, or a smaller budget')
   for (const [name, figure, loss] of [
     ['b', figures.serving, figures.servingLoss],
     ['d', figures.repairing, figures.repairingLoss],
   ] as const) {
-    figure.values.push(...beside[name])
+    figure.values.push(...duringRepair[name])
     figure.ceiling.values.push(...alone[name])
-    loss.values.push(100 * (1 - median(alone[name]) / median(beside[name])))
+    loss.values.push(100 * (1 - median(alone[name]) / median(duringRepair[name])))
   }
 }
 
-function requireHolder(looks: ReadonlyMap<Name, Look>, name: Name): Look {
-  const look = looks.get(name)!
+function requireHolder(counters: ReadonlyMap<Name, ReplicaCounters>, name: Name): ReplicaCounters {
+  const look = counters.get(name)!
   if (look.pins === 0) throw new Error('the member to be killed holds nothing: give more pins')
   return look
 }
 
-function received(looks: ReadonlyMap<Name, Look>): number {
-  return [...looks.values()].reduce((sum, { bytesReceived }) => sum + bytesReceived, 0)
+function received(counters: ReadonlyMap<Name, ReplicaCounters>): number {
+  return [...counters.values()].reduce((sum, { bytesReceived }) => sum + bytesReceived, 0)
 }
 
-/** True when so many pins have all their copies, and whoever drives them knows it. */
-function isWhole(looks: ReadonlyMap<Name, Look>, pins: number): boolean {
-  const all = [...looks.values()]
+/** True when all pins have their copies and no coordinator reports one as under-replicated. */
+function isReplicated(counters: ReadonlyMap<Name, ReplicaCounters>, pins: number): boolean {
+  const all = [...counters.values()]
   const held = all.reduce((sum, look) => sum + look.pins, 0)
   return (
     held >= pins * copies && all.every(({ reservedBytes, underReplicated }) => reservedBytes + underReplicated === 0)
@@ -182,8 +184,8 @@ async function measurePlanning({
   return figures
 }
 
-/** Those that are alive of the five. */
-class Cluster implements Disposable {
+/** The processes of the five members, less those that have been killed. */
+class RepairCluster implements Disposable {
   readonly directory: string
   readonly #graceMs: number
   readonly #signal: AbortSignal
@@ -209,11 +211,11 @@ class Cluster implements Disposable {
     await giver.ask({ do: 'gather', alive: names.length + 1 })
     await giver.ask({ do: 'give', pins, pinBytes: Math.ceil(pinnedBytes / pins), copies })
     await this.#gather()
-    await this.until('every pin is held', (looks) => isWhole(looks, pins))
+    await this.until('every pin is held', (counters) => isReplicated(counters, pins))
     await this.confirm(pins)
   }
 
-  /** Opens everybody again, one after the other, since budgets are settings. */
+  /** Reopens each peer in turn, because the repair rate is a startup setting. */
   async reopen(bytesPerSecond: number): Promise<void> {
     for (const name of this.#roles.keys()) {
       await this.#open(name, bytesPerSecond)
@@ -230,21 +232,21 @@ class Cluster implements Disposable {
     this.#roles.delete(name)
   }
 
-  async look(): Promise<Map<Name, Look>> {
+  async look(): Promise<Map<Name, ReplicaCounters>> {
     const all = [...this.#roles].map(async ([name, role]) => [name, (await role.ask({ do: 'look' })).look!] as const)
     return new Map(await Promise.all(all))
   }
 
-  /** Looks again and again; returns the monotonic time at which it held. */
-  async until(what: string, holds: (looks: ReadonlyMap<Name, Look>) => boolean): Promise<number> {
+  /** Polls the members until `holds` is true, and returns the monotonic time of that moment. */
+  async until(what: string, holds: (counters: ReadonlyMap<Name, ReplicaCounters>) => boolean): Promise<number> {
     const until = async (signal: AbortSignal) => {
-      while (!holds(await this.look())) await sleep(systemClock, lookEveryMs, signal)
+      while (!holds(await this.look())) await sleep(systemClock, pollMs, signal)
       return systemClock.monotonicMs()
     }
     return await withDeadline(systemClock, repairMs, `waiting until ${what}`, until, { signal: this.#signal })
   }
 
-  /** Throws if a member that lists all pins sees one with too few copies. */
+  /** Lists the pins on one member. Throws if a pin is missing or has too few copies. */
   async confirm(pins: number): Promise<void> {
     const listed = await this.ask('a', { do: 'list' })
     if (listed.pins !== pins || listed.copies! < copies)
@@ -256,7 +258,7 @@ class Cluster implements Disposable {
   }
 
   async #open(name: Name, bytesPerSecond: number, invited: { line?: string } = {}): Promise<string> {
-    const place = { home: join(this.directory, name), zone: places[name], capacity, bytesPerSecond }
+    const place = { home: join(this.directory, name), zone: zoneByName[name], capacity, bytesPerSecond }
     const { line } = await this.ask(name, { do: 'open', graceMs: this.#graceMs, ...place, ...invited })
     return line!
   }

@@ -1,5 +1,5 @@
-// Figures as people can trust them: the machine, medians of several runs, and each figure beside the ceiling that was
-// measured in the same run, as a ratio. Nothing here judges.
+// The types and formatting of benchmark results. A report names the machine, and gives each figure as the median of
+// several runs, with its ratio to a baseline (`ceiling`) from the same runs. There are no pass or fail thresholds.
 
 import { cpus, loadavg, totalmem } from 'node:os'
 import { platform } from '../../base/platform.ts'
@@ -23,13 +23,13 @@ export interface Figure {
     | 'commits'
   /** One per run, in order. */
   values: number[]
-  /** The same work by the ceiling, run by run. */
-  ceiling?: Beside
-  /** The same work by other programs, run by run. */
-  others?: Beside[]
+  /** The baseline's result for the same work in each run. */
+  ceiling?: Baseline
+  /** The results of other programs for the same work, run by run. */
+  others?: Baseline[]
 }
 
-interface Beside {
+interface Baseline {
   what: string
   values: number[]
 }
@@ -40,7 +40,7 @@ export interface BenchResult {
 }
 
 export interface BenchOptions {
-  /** Where to work; made, and removed at the very end. */
+  /** The working directory. The caller creates it, and removes it at the end. */
   directory: string
   runs: number
   sizeBytes: number
@@ -54,8 +54,8 @@ export function figure(what: string, unit: Figure['unit']): Figure {
   return { what, unit, values: [] }
 }
 
-/** The same with a ceiling. */
-export function figureBeside(what: string, unit: Figure['unit'], ceiling: string): Figure & { ceiling: Beside } {
+/** A figure with a baseline, and no runs yet. */
+export function figureBeside(what: string, unit: Figure['unit'], ceiling: string): Figure & { ceiling: Baseline } {
   return { ...figure(what, unit), ceiling: { what: ceiling, values: [] } }
 }
 
@@ -70,7 +70,7 @@ export function machine(): string {
   return `potluck ${version}, Node.js ${process.versions.node}, ${platform.name} ${process.arch}, ${processors.length} x ${processors[0]?.model.trim()}, ${formatSize(totalmem())}, load ${loadavg()[0]!.toFixed(1)}`
 }
 
-/** One line per figure: median, range, and the median of the ratios. */
+/** Formats a heading and one line per figure: its median, its range, and its median ratio to each baseline. */
 export function lines({ bench, figures }: BenchResult): string[] {
   return [`bench ${bench}: ${machine()}`, ...figures.map(line)]
 }
@@ -80,12 +80,12 @@ function line({ what, unit, values, ceiling, others = [] }: Figure): string {
   return [own, ...[ceiling ?? [], others].flat().map((beside) => ratioTo(beside, values, unit))].join('; ')
 }
 
-function ratioTo(beside: Beside, values: number[], unit: string): string {
+function ratioTo(beside: Baseline, values: number[], unit: string): string {
   const ratios = values.map((value, run) => value / beside.values[run]!)
   return `${beside.what}: ${show(median(beside.values))} ${unit}, ratio ${median(ratios).toFixed(2)}`
 }
 
-/** The same for programs. */
+/** The report as a JSON document. */
 export function document({ bench, figures }: BenchResult): object {
   return {
     bench,

@@ -1,5 +1,5 @@
-// What a peer costs while it does nothing: how soon it is ready, what it takes of memory and processor then, and how soon
-// `potluck status` has answered. Memory and processor are told on Linux alone.
+// Measures a single idle peer: its startup time, its memory and CPU use, and the latency of `potluck status`. Memory
+// and CPU use are reported only on Linux.
 
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// A process of a benchmark that runs in several: it gets commands one at a time and answers each. Its program is a file of
-// this folder, which answers with `failed` when something went wrong. The process is killed when its parent is done with it.
+// Runs a benchmark's child process from a `*-role.ts` file in this directory. The child answers commands one at a time,
+// and reports an error in the field `failed`. The parent kills it when done.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { extname, join } from 'node:path'
@@ -17,8 +17,8 @@ export class Role<Command extends object, Answer extends object> implements Disp
   readonly #gone: Promise<never>
 
   /**
-   * Starts `<name>.ts` of this folder, or what it became beside this module: run from its source, a process takes 25 MB more than
-   * the peer that people run.
+   * Forks the module `name` from this directory. A build uses the compiled file, because running from source takes 25
+   * MB more memory than an installed peer.
    */
   constructor(name: string, signal: AbortSignal) {
     this.#child = fork(join(import.meta.dirname, `${name}${extname(import.meta.filename)}`), {
@@ -36,7 +36,7 @@ export class Role<Command extends object, Answer extends object> implements Disp
     return this.#child.pid
   }
 
-  /** One command at a time. */
+  /** Sends a command and returns the child's answer. Calls must not overlap. */
   async ask(command: Command): Promise<Answer> {
     this.#child.send(command)
     const given = await abortable(Promise.race([this.#answer(), this.#gone]), this.#signal)
@@ -55,11 +55,11 @@ export class Role<Command extends object, Answer extends object> implements Disp
   }
 }
 
-/** The other end, in the process itself: answers every command of the parent, and ends with it. */
+/** The child's side: answers each command of the parent, and exits when the parent does. */
 export function answerParent<Command extends object, Answer extends object>(
   answer: (command: Command) => Promise<Answer>,
 ): void {
-  // A parent that was killed ends nobody.
+  // A parent that was killed cannot stop its children.
   process.on('disconnect', () => process.exit())
   process.on('message', (command: Command) => {
     answer(command).then(

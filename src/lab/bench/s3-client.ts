@@ -1,4 +1,4 @@
-// A minimal S3 client, cheap enough that a benchmark measures the server. It shares no code with potluck's own.
+// A minimal S3 client, cheap enough that a benchmark measures the server. It shares no code with potluck's S3 server.
 import { createHmac, hash } from 'node:crypto'
 import { Agent, request } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
@@ -12,7 +12,10 @@ export interface S3Endpoint {
 
 export const benchRegion = 'us-east-1'
 
-/** `target`: a path and query in canonical form, with sorted parameters and `=` after each name. Header names are lowercase. */
+/**
+ * Returns a request's headers, signed with AWS Signature Version 4. `target` is a path and query in canonical form,
+ * with sorted parameters and `=` after each name. The header names in `given` must be lowercase.
+ */
 export function signedHeaders(
   { address, id, secret }: S3Endpoint,
   method: string,

@@ -10,13 +10,13 @@ import { benchRegion, type S3Endpoint } from './s3-client.ts'
 export const benchBucket = 'bench'
 const nodeNames = ['a', 'b', 'c']
 
-/** Its processes end with the scope that it was started in. */
+/** A running cluster of S3 servers. Its processes end with the scope that it was started in. */
 export interface S3Cluster {
   endpoint: S3Endpoint
   programs: Program[]
 }
 
-/** Starts one peer, and makes a key for it. */
+/** Starts one peer that serves S3, and creates an access key for it. */
 export async function startPotluckPeer(scope: AsyncDisposableStack, home: string): Promise<S3Cluster> {
   const address = `127.0.0.1:${await freePort()}`
   const program = await startPeer(scope, home, '--s3', address)
@@ -73,7 +73,7 @@ export async function startGarage(scope: AsyncDisposableStack, directory: string
   return { endpoint: { address, id, secret }, programs }
 }
 
-/** Compression is off because the test data is random, and trying would only cost Garage time. */
+/** Writes one Garage node's configuration. Compression is off, since it would only waste time on random data. */
 async function configureGarage(directory: string, rpcSecret: string): Promise<{ config: string; address: string }> {
   const [rpc, api] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
   const settings = {

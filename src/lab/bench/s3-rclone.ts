@@ -1,4 +1,5 @@
-// The rows of `bench s3` through `rclone copy`, which also hashes each file and checks each upload.
+// The measurements of `bench s3` that use `rclone copy` as the client. Their times include rclone's hashing of each
+// file and its check of each upload.
 import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
-// `bench s3`: three members beside three nodes of MinIO and of Garage, one cluster at a time, and the cost of a listing page at two
-// bucket sizes.
+// `bench s3`: compares a potluck cluster of three members with three-node clusters of MinIO and Garage, run one at a
+// time. It also times one page of a listing at two bucket sizes.
 import { randomBytes } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ import { type Measured, measureRclone } from './s3-rclone.ts'
 
 const smallBytes = 4_096
 const largeObjects = 4
-/** The smaller bucket, unless the larger one is not larger. */
+/** The number of objects in the listing comparison's smaller bucket. If `files` is no larger, `files / 10` is used. */
 const fewObjects = 10_000
 const pagesTimed = 21
 const fillBatch = 10_000
@@ -85,7 +85,7 @@ async function installedOthers({ signal, say }: S3Options): Promise<Contender[]>
   return found
 }
 
-/** Every object has different content, so nothing is deduplicated. */
+/** Runs the selected measurements on one cluster. Every object has different content, so nothing is deduplicated. */
 async function measure(options: S3Options, { endpoint, programs }: S3Cluster): Promise<Measured[]> {
   const { rows = usualRows, signal } = options
   using client = new BenchClient(endpoint, signal)
@@ -143,11 +143,14 @@ async function peakMegabytes(pid: number | undefined): Promise<number> {
   return (Number(/^VmHWM:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1024) / 1e6
 }
 
-/** A thousand in each directory, so that filling takes linear time. The index of the keys is flat either way. */
+/**
+ * The key of an object. Each directory gets a thousand objects, so that filling takes linear time. Listings use a flat
+ * index of the keys, which directories do not affect.
+ */
 const nameOf = (index: number): string =>
   `${String(Math.floor(index / 1_000)).padStart(6, '0')}/object-${String(index).padStart(9, '0')}`
 
-/** For each run, the median time of a page that begins at different keys, on one peer with so many objects. */
+/** For each run, the median time to list one page, over several start keys in a bucket of `objects` objects. */
 async function pageMs({ directory, runs, files, signal, say }: BenchOptions, objects: number): Promise<number[]> {
   const home = join(directory, `listing-${objects}`)
   say(`filling a bucket with ${objects} objects`)
@@ -172,7 +175,7 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
   return medians.slice(1)
 }
 
-/** Creates a home with a bucket of so many objects, which all have the same content. */
+/** Creates a home directory with a bucket of `objects` identical objects. */
 export async function fill(home: string, objects: number, signal: AbortSignal, keyOf = nameOf): Promise<void> {
   const flags = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
   await using peer = await openPeer({ home: new Home(home), online: true, doing: 'start', flags, signal })

@@ -1,10 +1,14 @@
-// Lets the peer of a benchmark leave out the hours until its next batch of checks. It replaces the clock of this process.
+// Replaces the clock of this process, so that a benchmark can skip the hours in which an idle peer only waits. Such a
+// peer runs its periodic checks together, in one batch every `times.batchEveryMs`.
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { Activities, batchAt } from '../../core/activities.ts'
 import { times } from '../../core/times.ts'
 import { PeerClock } from '../sim/clock.ts'
 
-/** Call it before the peer starts. The clock showed midnight at the real time `zeroMs`. Returns the function that skips. */
+/**
+ * Installs the clock, and returns a function that skips to the next batch. Call this before the peer starts. `zeroMs`
+ * is the real time that corresponds to midnight on the new clock.
+ */
 export function useSkippingClock(zeroMs: number): () => Promise<void> {
   const real = { ...systemClock }
   const time = {
@@ -29,9 +33,9 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
     const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
     const byMs = batchMs - clock.nowMs()
     clock.skip(byMs)
-    // The scheduler sees the time pass in small steps, or it would take it for sleep.
+    // Advance the clock in small steps, or the scheduler would conclude that the machine had been suspended.
     clock.jump(-byMs)
-    const steps = Math.ceil(byMs / times.idleLookMs)
+    const steps = Math.ceil(byMs / times.idleCheckMs)
     for (let done = 0; done < steps; done++) {
       clock.jump(byMs / steps)
       await tick?.()

@@ -1,21 +1,21 @@
-// A line between machines, made on this one: what comes to its port goes on to another one at most so fast and so much later, and
-// back in the same way. Nothing that takes root or changes the machine.
+// Emulates a slow network link with a TCP proxy on loopback that limits bandwidth and adds latency in both directions.
+// It needs no root privileges and changes no system settings.
 import { once } from 'node:events'
 import { createConnection, createServer, type Socket } from 'node:net'
 import { systemClock } from '../../base/clock.ts'
 
-export interface LineOptions {
-  /** There and back. */
+export interface SlowLinkOptions {
+  /** Half of this delay is added in each direction. */
   roundTripMs: number
   bytesPerSecond: number
   /** Delay before the first bytes of a connection, standing in for the TCP handshake. Default: none. */
   handshakeMs?: number
 }
 
-/** Bytes that the line has taken and not delivered: more than fit on one of this length, so that it does not hold back. */
-const onTheWayMax = 32 << 20
+/** The most bytes buffered per direction. It exceeds the bandwidth-delay product, so it does not limit throughput. */
+const bufferedBytesMax = 32 << 20
 
-export class SlowLine implements Disposable {
+export class SlowLink implements Disposable {
   readonly port: number
   readonly #server: ReturnType<typeof createServer>
   readonly #sockets: Set<Socket>
@@ -26,8 +26,8 @@ export class SlowLine implements Disposable {
     this.#sockets = sockets
   }
 
-  /** Leads to this port of loopback. The options may change while it is open. */
-  static async open(toPort: number, options: LineOptions): Promise<SlowLine> {
+  /** Starts a proxy to the loopback port `toPort`. The caller may change `options` while it is open. */
+  static async open(toPort: number, options: SlowLinkOptions): Promise<SlowLink> {
     const sockets = new Set<Socket>()
     const server = createServer({ noDelay: true }, (near) => {
       const far = createConnection({ host: '127.0.0.1', port: toPort, noDelay: true })
@@ -38,11 +38,11 @@ export class SlowLine implements Disposable {
         sockets.add(from)
         from.on('error', () => to.destroy())
         from.on('close', () => sockets.delete(from))
-        lead(from, to, options)
+        forward(from, to, options)
       }
     }).listen(0, '127.0.0.1')
     await once(server, 'listening')
-    return new SlowLine(server, (server.address() as { port: number }).port, sockets)
+    return new SlowLink(server, (server.address() as { port: number }).port, sockets)
   }
 
   [Symbol.dispose](): void {
@@ -51,28 +51,28 @@ export class SlowLine implements Disposable {
   }
 }
 
-function lead(from: Socket, to: Socket, line: LineOptions): void {
-  // One timer for the first of them: several might go off in another order.
+function forward(from: Socket, to: Socket, link: SlowLinkOptions): void {
+  // Only the head of the queue has a timer, because separate timers could fire out of order.
   const waiting: { dueMs: number; piece: Buffer | undefined }[] = []
-  let freeMs = systemClock.monotonicMs() + (line.handshakeMs ?? 0)
-  let onTheWay = 0
+  let freeMs = systemClock.monotonicMs() + (link.handshakeMs ?? 0)
+  let bufferedBytes = 0
   const deliver = () => {
     const nowMs = systemClock.monotonicMs()
     while (waiting.length > 0 && waiting[0]!.dueMs <= nowMs) {
       const { piece } = waiting.shift()!
-      onTheWay -= piece?.byteLength ?? 0
+      bufferedBytes -= piece?.byteLength ?? 0
       if (!piece) to.end()
       else if (!to.destroyed) to.write(piece)
     }
-    if (onTheWay <= onTheWayMax / 2) from.resume()
+    if (bufferedBytes <= bufferedBytesMax / 2) from.resume()
     if (waiting.length > 0) systemClock.timer(waiting[0]!.dueMs - nowMs, deliver)
   }
   const take = (piece?: Buffer) => {
     const bytes = piece?.byteLength ?? 0
-    freeMs = Math.max(freeMs, systemClock.monotonicMs()) + (bytes / line.bytesPerSecond) * 1_000
-    onTheWay += bytes
-    if (onTheWay > onTheWayMax) from.pause()
-    waiting.push({ dueMs: freeMs + line.roundTripMs / 2, piece })
+    freeMs = Math.max(freeMs, systemClock.monotonicMs()) + (bytes / link.bytesPerSecond) * 1_000
+    bufferedBytes += bytes
+    if (bufferedBytes > bufferedBytesMax) from.pause()
+    waiting.push({ dueMs: freeMs + link.roundTripMs / 2, piece })
     if (waiting.length === 1) systemClock.timer(waiting[0]!.dueMs - systemClock.monotonicMs(), deliver)
   }
   from.on('data', take)

@@ -1,6 +1,6 @@
-// The peers of a swarm that run in this process: real hosts on loopback, in one private network, with their state in
-// memory. They do the steps of a plan when those are due, and say what became of each. A peer that is killed says goodbye
-// to nobody, as when its process dies; that its machine loses power, so that not even the connections break, is not shown.
+// The swarm's peers in this process: real hosts on loopback, in one private network, with their state in memory. They
+// run the steps of a plan on schedule and report each outcome. A killed peer drops its connections without notice, as
+// in a crash. A power failure, which leaves connections hanging, is not modeled.
 import { readdirSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { CID } from 'multiformats/cid'
@@ -10,16 +10,16 @@ import { sleep, systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
+import { memoryTable } from '../../content/store/memory.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { LookupPath } from '../../network/p2p/dht/lookup-path.ts'
 import { type Host, openHost } from '../../network/p2p/host.ts'
 import { newIdentity } from '../../network/p2p/identity.ts'
 import type { Secrets } from '../../network/p2p/secrets/secrets.ts'
-import { memoryTable } from '../../content/store/memory.ts'
 import { contentKey, type Step } from './swarm-plan.ts'
 
-/** What became of a step. */
+/** The result of a step. */
 export type Outcome =
   | { do: 'start'; peer: PeerId; address: string; tookMs: number }
   | { do: 'kill'; peer: PeerId }
@@ -29,33 +29,33 @@ export interface AskOutcome {
   do: 'announce' | 'find' | 'closest'
   peer: PeerId
   content: number
-  /** Found the announcer; told half of the servers; had an answer. */
+  /** `find` found the announcer, `announce` reached at least half of the servers, or `closest` got an answer. */
   ok: boolean
   tookMs: number
   asked: number
   failed: number
   hops?: number
-  /** The servers that a lookup for them gave, nearest first. */
+  /** The servers that `closest` returned, nearest first. */
   found?: PeerId[]
-  /** Why it was not ok. */
+  /** The reason for a failure. */
   why?: string
 }
 
-/** What the peers of this process cost together, and know. */
+/** The combined resource use and routing table size of the peers in this process. */
 export interface Gauge {
   peers: number
   rssBytes: number
-  /** Before the first peer was started. */
+  /** Resident memory before the first peer was started. */
   emptyRssBytes: number
   heapBytes: number
-  /** Since the process began. */
+  /** CPU time since the process began. */
   cpuMs: number
   connections: number
   /** Entries in all routing tables. */
   known: number
-  /** How late timers fired since the gauge before, at 99 of 100: what the machine adds to every step of a lookup. */
+  /** The p99 event loop delay since the last sample. It adds to every step of a lookup. */
   lateMs: number
-  /** Open file descriptors; 0 where the system does not tell. */
+  /** Open file descriptors; 0 on systems without /proc. */
   files: number
 }
 
@@ -76,7 +76,7 @@ export class SwarmPeers implements AsyncDisposable {
     this.#late.enable()
   }
 
-  /** Does each step when it is due, whatever becomes of the others; resolves when all are done. */
+  /** Starts each step on schedule without waiting for earlier ones, and resolves when all are done. */
   async run(steps: readonly Step[]): Promise<Outcome[]> {
     const startedMs = systemClock.monotonicMs()
     const running: Promise<Outcome>[] = []
@@ -90,7 +90,7 @@ export class SwarmPeers implements AsyncDisposable {
     return await Promise.all(running)
   }
 
-  /** Starts what is counted since the last one anew. */
+  /** Samples resource use, and resets the histogram of event loop delays. */
   gauge(): Gauge {
     const lateMs = Math.max(0, this.#late.percentile(99) / 1e6 - lateResolutionMs)
     this.#late.reset()
@@ -182,7 +182,7 @@ export class SwarmPeers implements AsyncDisposable {
     const host = this.#hosts.get(peer)
     if (!host) return
     this.#hosts.delete(peer)
-    // All connections break at once; what stops after that has nobody left to talk to.
+    // Drop all connections first, so that the orderly shutdown cannot notify other peers.
     host.changeSecrets(this.#secrets, { only: [] })
     const closing = Promise.resolve(host[Symbol.asyncDispose]()).catch(() => {})
     this.#closing.add(closing)

@@ -1,14 +1,14 @@
-// What happens in a swarm of peers, decided before it happens: who is killed, who starts and by whom it gets in, who
-// announces and who looks for what, and when. Pure, from a seed. Only peers that live through a round ask in it, and only
-// for content whose announcer does: what fails then, the network has failed.
+// Plans one round of `sim network` from a seed: when peers are killed or started, and which peers announce or look up
+// which content. Lookups involve only peers and announcers that survive the round, so any failure is the network's
+// fault. Pure.
 import * as Digest from 'multiformats/hashes/digest'
 import type { Random } from '../../base/random.ts'
 import { sha256, sha256Code } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { pick } from '../sim/random.ts'
 
-/** Who is there: by PeerId, the process that it runs in and its address. */
-export type Roll = ReadonlyMap<PeerId, { process: number; address: string }>
+/** The running peers, each with the index of its process and its address. */
+export type RunningPeers = ReadonlyMap<PeerId, { process: number; address: string }>
 
 /** Contents are numbered; each has one announcer. */
 export type Contents = ReadonlyMap<number, PeerId>
@@ -16,9 +16,9 @@ export type Contents = ReadonlyMap<number, PeerId>
 export type Step = { atMs: number } & (
   | { do: 'start'; bootstrap: string[] }
   | { do: 'kill'; peer: PeerId }
-  /** Looks up the servers nearest to the content and tells them. */
+  /** Looks up the servers nearest to the content and sends them a provider record. */
   | { do: 'announce'; peer: PeerId; content: number }
-  /** Looks for the announcer. */
+  /** Searches the content's providers for the announcer. */
   | { do: 'find'; peer: PeerId; content: number; announcer: PeerId }
   /** Looks up the servers nearest to the content. */
   | { do: 'closest'; peer: PeerId; content: number }
@@ -32,12 +32,12 @@ export interface Round {
   asks: { announce: number; find: number; closest: number }
 }
 
-/** How many of those who are there a new peer knows from the beginning. */
+/** The number of running peers whose addresses a new peer starts with. */
 const bootstrapCount = 3
 
 /** The steps of a round, by process. Each kind is spread evenly over the round. */
 export function planRound(
-  { roll, contents, processes, random }: { roll: Roll; contents: Contents; processes: number; random: Random },
+  { roll, contents, processes, random }: { roll: RunningPeers; contents: Contents; processes: number; random: Random },
   { durationMs, kills, starts, asks }: Round,
 ): Step[][] {
   const plan: Step[][] = Array.from({ length: processes }, () => [])

@@ -1,25 +1,25 @@
-// The figures of a swarm, phase by phase: how many lookups found what they were for, by how many steps, how fast, and what
-// a peer costs meanwhile. Pure: outcomes and gauges in, a document and a table out. A lookup for servers is judged by those
-// that were there: nobody who died or came during the round is held against it.
+// Computes and formats the results of each phase of a swarm: the success rate, hops and latency of lookups, and the
+// resource use per peer. A lookup is not penalized for missing a server that started or died during the round. Pure.
 import { table } from '../../base/columns.ts'
 import { seededRandom } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { compareDistance } from '../../core/xor-distance.ts'
+import { networkLimits } from '../../network/p2p/limits.ts'
 import { positionOf, positionOfPeer } from '../../network/routing/keyspace.ts'
 import { Kademlia } from '../sim/lookup/kademlia.ts'
 import { randomPopulation } from '../sim/lookup/population.ts'
 import { measure } from '../sim/lookup/run.ts'
-import { World } from '../sim/lookup/world.ts'
+import { LookupWorld } from '../sim/lookup/world.ts'
 import { mean } from '../sim/traffic.ts'
 import { p99 } from './load.ts'
 import { median } from './report.ts'
 import type { AskOutcome, Gauge } from './swarm-peers.ts'
 
-/** What a simulation can say too. */
+/** The statistics that a simulated network also provides. */
 interface Counted {
   lookups: number
-  /** Parts of 1. */
+  /** The fraction of lookups that succeeded. */
   succeeded: number
   hopsMedian: number
   hopsP99: number
@@ -28,10 +28,10 @@ interface Counted {
   failedMean: number
 }
 
-export interface Asked extends Counted {
+export interface LookupStatistics extends Counted {
   medianMs: number
   p99Ms: number
-  /** Of a lookup for servers: the part of the nearest that it gave. */
+  /** For `closest` lookups, the fraction of the truly nearest servers that they returned. */
   recall?: number
   /** Why lookups failed, and how often. */
   failures: Record<string, number>
@@ -39,16 +39,16 @@ export interface Asked extends Counted {
 
 export interface Cost {
   peers: number
-  /** Resident memory of all processes, by peer: the program itself is in it. */
+  /** The resident memory of all processes, including the runtime, divided by the number of peers. */
   mbPerPeer: number
-  /** What one process takes before the first peer. */
+  /** The mean resident memory of a process before its first peer starts. */
   mbOfEmptyProcess: number
   connectionsPerPeer: number
   knownPerPeer: number
   filesPerPeer: number
-  /** Of one core, during the phase: parts of 1. */
+  /** The fraction of one CPU core that a peer used during the phase. */
   corePerPeer: number
-  /** How late timers fired at 99 of 100, in the slowest process: what the machine adds to every step of a lookup. */
+  /** The p99 event loop delay of the slowest process. It adds to every step of a lookup. */
   lateMs: number
 }
 
@@ -57,7 +57,7 @@ export interface Phase {
   seconds: number
   killed: number
   started: number
-  asks: Partial<Record<AskOutcome['do'], Asked>>
+  asks: Partial<Record<AskOutcome['do'], LookupStatistics>>
   cost: Cost
 }
 
@@ -68,7 +68,7 @@ export interface SimulatedPhase {
 
 const MB = 1e6
 
-export function askedOf(outcomes: readonly (AskOutcome & { recall?: number })[]): Asked {
+export function lookupStatisticsOf(outcomes: readonly (AskOutcome & { recall?: number })[]): LookupStatistics {
   const numbers = (of: (outcome: AskOutcome & { recall?: number }) => number | undefined) =>
     outcomes.map(of).filter((value) => value !== undefined)
   const hops = numbers(({ hops }) => hops)
@@ -90,7 +90,7 @@ export function askedOf(outcomes: readonly (AskOutcome & { recall?: number })[])
   }
 }
 
-/** What all processes cost per peer, and how much they worked since the gauges before. */
+/** The resource use per peer. CPU time counts from the samples in `before`. */
 export function costOf(gauges: readonly Gauge[], before: readonly Gauge[], seconds: number): Cost {
   const sum = (of: (gauge: Gauge) => number, all = gauges) => all.reduce((total, gauge) => total + of(gauge), 0)
   const peers = sum((gauge) => gauge.peers)
@@ -108,8 +108,8 @@ export function costOf(gauges: readonly Gauge[], before: readonly Gauge[], secon
 }
 
 /**
- * The part of the servers nearest to a key that an answer has. `steady` are those who were there all the time, `passing`
- * those who came or went: an answer may have them or not.
+ * The fraction of the servers nearest to a key that are in `found`. `steady` peers ran for the whole round. `passing`
+ * peers started or died during it, and count only if they were found.
  */
 export function recallOf(
   key: Uint8Array,
@@ -125,12 +125,12 @@ export function recallOf(
   return nearest.length === 0 ? 1 : nearest.filter(({ peer }) => given.has(peer)).length / nearest.length
 }
 
-/** What `sim lookup` says of a network of that size, with the settings of a private DHT. */
+/** The results of `sim lookup` for a network of this size, with the settings of a private DHT. */
 export function simulatedPhase(nodes: number, seed: number): SimulatedPhase {
-  const world = new World(randomPopulation(nodes, seededRandom(seed)), 0)
+  const world = new LookupWorld(randomPopulation(nodes, seededRandom(seed)), 0)
   const asks: SimulatedPhase['asks'] = {}
   for (const kind of ['find', 'closest'] as const) {
-    const method = new Kademlia(world, { questions: limits.dhtQuestionsMax, isThorough: kind === 'closest' })
+    const method = new Kademlia(world, { questions: networkLimits.dhtQuestionsMax, isThorough: kind === 'closest' })
     const { lookups, found, hops, asked } = measure(world, method, { seed })
     asks[kind] = {
       lookups,
@@ -144,7 +144,7 @@ export function simulatedPhase(nodes: number, seed: number): SimulatedPhase {
   return { phase: 'simulated', asks }
 }
 
-/** For people: a table of lookups, and one of what peers cost. */
+/** Formats a table of lookups, a table of resource use per peer, and the reasons for failed lookups. */
 export function swarmLines(phases: readonly Phase[], simulated: readonly SimulatedPhase[] = []): string[] {
   const names = { find: 'find providers', closest: 'find servers', announce: 'announce' }
   const asks = [...phases, ...simulated].flatMap(({ phase, asks }) =>
@@ -184,7 +184,7 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
   ]
 }
 
-function cellsOf(asked: Counted & Partial<Asked>): string[] {
+function cellsOf(asked: Counted & Partial<LookupStatistics>): string[] {
   return [
     `${asked.lookups}`,
     `${(asked.succeeded * 100).toFixed(1)} %`,

@@ -1,5 +1,5 @@
-// One of the processes of `sim network`: it runs its share of the swarm's peers and does the steps that its parent has
-// planned for them. It keeps nothing, and is killed when the measuring is over.
+// A child process of `sim network`. It runs a share of the peers, and executes the steps that its parent has planned
+// for them. It stores nothing on disk, and is killed after the measurement.
 import { secretsOf } from '../../network/p2p/secrets/secrets.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { answerParent } from './role.ts'
@@ -7,7 +7,7 @@ import { type Gauge, type Outcome, SwarmPeers } from './swarm-peers.ts'
 import type { Step } from './swarm-plan.ts'
 
 export type SwarmCommand =
-  /** Comes first; the secret is base64. */
+  /** `open` must be the first command. Its secret is base64. */
   { do: 'open'; secret: string; seed: number } | { do: 'run'; steps: Step[] } | { do: 'gauge' }
 
 export interface SwarmAnswer {

@@ -1,6 +1,6 @@
-// `sim network`: hundreds of real peers in a few processes on this machine, over loopback, while some are killed and others
-// come. It starts them, lets them rest, churns, lets them rest again, and measures lookups and what a peer costs in each of
-// these phases. Who does what is planned from the seed; PeerIds and timing are real, so no two runs are alike.
+// `sim network`: runs hundreds of real peers in a few processes over loopback. It measures lookups and resource use in
+// four phases: startup, steady state, churn, and steady state again. The seed determines the plan, but peer IDs and
+// timing are real, so runs are not reproducible.
 import { sleep, systemClock } from '../../base/clock.ts'
 import { type Random, seededRandom, systemRandom } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -8,22 +8,29 @@ import { newSecret } from '../../network/p2p/secrets/keys.ts'
 import { Role } from './role.ts'
 import type { AskOutcome, Gauge, Outcome } from './swarm-peers.ts'
 import { contentKey, planRound, type Round } from './swarm-plan.ts'
-import { askedOf, costOf, type Phase, recallOf, type SimulatedPhase, simulatedPhase } from './swarm-report.ts'
+import {
+  costOf,
+  lookupStatisticsOf,
+  type Phase,
+  recallOf,
+  type SimulatedPhase,
+  simulatedPhase,
+} from './swarm-report.ts'
 import type { SwarmAnswer, SwarmCommand } from './swarm-role.ts'
 
 export interface SwarmOptions {
   nodes: number
   processes: number
   seed: number
-  /** The part of the peers that is killed in a minute; as many come. */
+  /** The fraction of peers that is killed and replaced per minute. */
   churnPerMinute: number
   /** How long there is churn. */
   churnMs: number
   /** How long each of the phases without churn takes. */
   restMs: number
-  /** Until the peers have found each other, after the last has started. */
+  /** The pause after the last peer has started, in which the peers discover each other. */
   settleMs: number
-  /** Lookups of all peers together. */
+  /** The combined lookup rate of all peers. */
   asksPerSecond: number
   signal: AbortSignal
   say: (sentence: string) => void
@@ -35,21 +42,21 @@ export interface SwarmResult {
   seed: number
   churnPerMinute: number
   phases: Phase[]
-  /** The same network as `sim lookup` sees it. */
+  /** For comparison, the results of `sim lookup` for a network of this size. */
   simulated: SimulatedPhase
 }
 
 const roundMs = 10_000
 
-/** Peers that a process starts in one go: those of a go do not know each other. */
+/** The peers that a process starts in one batch. They do not get each other as bootstrap addresses. */
 const startedAtOnce = 5
 
-/** The swarm is calm when timers fire no later than this. */
+/** The swarm counts as calm when no process has a longer event loop delay than this. */
 const calmLateMs = 100
 const calmEveryMs = 500
 const calmLimitMs = 20_000
 
-/** Contents that are announced before the measuring: each meets twenty servers, most of them new. */
+/** The most contents announced during warm-up. Each announcement contacts twenty servers, mostly on new connections. */
 const contentsMost = 50
 
 export async function runSwarm(options: SwarmOptions): Promise<SwarmResult> {
@@ -73,10 +80,10 @@ class Swarm {
   readonly #options: SwarmOptions
   readonly #roles: SwarmRole[]
   readonly #random: Random
-  readonly #roll = new Map<PeerId, { process: number; address: string }>()
+  readonly #running = new Map<PeerId, { process: number; address: string }>()
   readonly #contents = new Map<number, PeerId>()
   #gauges: Gauge[] = []
-  /** The part of a kill that rounds have been too short for. */
+  /** The fractional number of kills that carries over to the next round. */
   #killsOwed = 0
 
   constructor(options: SwarmOptions, roles: SwarmRole[]) {
@@ -91,64 +98,64 @@ class Swarm {
     this.#gauges = await this.#gauge()
   }
 
-  /** Starts all peers, each knowing a few that were there, waits until they have met, and has some announce contents. */
+  /** Starts all peers in batches, waits for them to discover each other, and announces the initial contents. */
   async grow(): Promise<Phase> {
     const { nodes, processes, settleMs, say } = this.#options
     const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
     const none = { announce: 0, find: 0, closest: 0 }
-    while (this.#roll.size < nodes) {
-      // The first peers must know each other, or there would be several networks.
-      const starts = Math.min(Math.max(this.#roll.size, 1), startedAtOnce * processes, nodes - this.#roll.size)
+    while (this.#running.size < nodes) {
+      // At most double the peers. The first must start alone, or peers without addresses would form separate networks.
+      const starts = Math.min(Math.max(this.#running.size, 1), startedAtOnce * processes, nodes - this.#running.size)
       outcomes.push(...(await this.#round({ durationMs: 0, kills: 0, starts, asks: none })))
-      await this.#calm()
-      say(`${this.#roll.size} of ${nodes} peers run`)
+      await this.#waitUntilCalm()
+      say(`${this.#running.size} of ${nodes} peers run`)
     }
     await sleep(systemClock, settleMs, this.#options.signal)
-    await this.#calm()
+    await this.#waitUntilCalm()
     const contents = Math.min(nodes, contentsMost)
     const durationMs = (contents / this.#options.asksPerSecond) * 1_000
     const asks = { ...none, announce: contents }
     outcomes.push(...(await this.#round({ durationMs, kills: 0, starts: 0, asks })))
-    return await this.#close('warm-up', startedMs, outcomes)
+    return await this.#endPhase('warm-up', startedMs, outcomes)
   }
 
-  /** Rounds of lookups, with or without churn, for so long. */
+  /** Runs rounds of lookups for `durationMs`, with or without churn. */
   async phase(name: string, durationMs: number, churnPerMinute: number): Promise<Phase> {
     const { asksPerSecond, say } = this.#options
     const startedMs = systemClock.monotonicMs()
     const outcomes: Judged[] = []
     for (let leftMs = durationMs; leftMs > 0; leftMs -= roundMs) {
       const lengthMs = Math.min(leftMs, roundMs)
-      this.#killsOwed += (this.#roll.size * churnPerMinute * lengthMs) / 60_000
-      const kills = Math.min(Math.floor(this.#killsOwed), this.#roll.size - 2)
+      this.#killsOwed += (this.#running.size * churnPerMinute * lengthMs) / 60_000
+      const kills = Math.min(Math.floor(this.#killsOwed), this.#running.size - 2)
       this.#killsOwed -= kills
       const asks = Math.max(5, (asksPerSecond * lengthMs) / 1_000)
       const round = { announce: Math.round(asks * 0.2), find: Math.round(asks * 0.6), closest: Math.round(asks * 0.2) }
       outcomes.push(...(await this.#round({ durationMs: lengthMs, kills, starts: kills, asks: round })))
       say(`${name}: ${Math.round((systemClock.monotonicMs() - startedMs) / 1_000)} s, ${outcomes.length} steps`)
     }
-    return await this.#close(name, startedMs, outcomes)
+    return await this.#endPhase(name, startedMs, outcomes)
   }
 
   async #round(round: Round): Promise<Judged[]> {
-    const before = [...this.#roll.keys()]
+    const before = [...this.#running.keys()]
     const { processes } = this.#options
-    const plan = planRound({ roll: this.#roll, contents: this.#contents, processes, random: this.#random }, round)
+    const plan = planRound({ roll: this.#running, contents: this.#contents, processes, random: this.#random }, round)
     const answers = await Promise.all(this.#roles.map((role, index) => role.ask({ do: 'run', steps: plan[index]! })))
     for (const [process, { outcomes = [] }] of answers.entries())
       for (const outcome of outcomes) this.#note(outcome, process)
-    const steady = before.filter((peer) => this.#roll.has(peer))
-    const passing = new Set([...before, ...this.#roll.keys()])
+    const steady = before.filter((peer) => this.#running.has(peer))
+    const passing = new Set([...before, ...this.#running.keys()])
     for (const peer of steady) passing.delete(peer)
     return answers.flatMap(({ outcomes = [] }) => outcomes).map((outcome) => this.#judge(outcome, { steady, passing }))
   }
 
   #note(outcome: Outcome, process: number): void {
-    if (outcome.do === 'start') this.#roll.set(outcome.peer, { process, address: outcome.address })
+    if (outcome.do === 'start') this.#running.set(outcome.peer, { process, address: outcome.address })
     if (outcome.do === 'announce' && outcome.ok) this.#contents.set(outcome.content, outcome.peer)
     if (outcome.do !== 'kill') return
-    this.#roll.delete(outcome.peer)
+    this.#running.delete(outcome.peer)
     for (const [content, announcer] of this.#contents) if (announcer === outcome.peer) this.#contents.delete(content)
   }
 
@@ -158,22 +165,22 @@ class Swarm {
     return { ...outcome, recall: recallOf(key, { found: outcome.found, asker: outcome.peer, ...there }) }
   }
 
-  async #close(phase: string, startedMs: number, outcomes: Judged[]): Promise<Phase> {
+  async #endPhase(phase: string, startedMs: number, outcomes: Judged[]): Promise<Phase> {
     const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
     const before = this.#gauges
     this.#gauges = await this.#gauge()
     const asks: Phase['asks'] = {}
     for (const kind of ['find', 'closest', 'announce'] as const) {
       const own = outcomes.filter((outcome): outcome is JudgedAsk => outcome.do === kind)
-      if (own.length > 0) asks[kind] = askedOf(own)
+      if (own.length > 0) asks[kind] = lookupStatisticsOf(own)
     }
     const count = (kind: Outcome['do']) => outcomes.filter((outcome) => outcome.do === kind).length
     const cost = costOf(this.#gauges, before, seconds)
     return { phase, seconds, killed: count('kill'), started: count('start'), asks, cost }
   }
 
-  // More peers than the machine carries lose the connections that they have: those who are there meet before others come.
-  async #calm(): Promise<void> {
+  // Waits for the load to drop before more peers start, because peers on an overloaded machine lose connections.
+  async #waitUntilCalm(): Promise<void> {
     const limitMs = systemClock.monotonicMs() + calmLimitMs
     let gauges: Gauge[]
     do {

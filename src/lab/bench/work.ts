@@ -1,5 +1,6 @@
-// `bench work`: what ordinary use of one folder costs three machines: saves, the rename of a large directory, and a restart.
-// Each figure is the sum over the machines, and includes the work until `wait` returns.
+// `bench work`: measures what ordinary use of one folder costs three machines: saves, the rename of a large directory,
+// and a restart. Each figure includes the work until `potluck wait` returns. Peak memory is that of the largest
+// process; the other figures are sums over the machines.
 import { randomBytes } from 'node:crypto'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,18 +12,18 @@ import { writeTree } from './growth/rows.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure } from './report.ts'
 
 const [saves, saveBytes] = [20, 20_000]
-/** In `lean` the author is lean. In `holder` the third machine has no directory. */
+/** The setups to measure. In `lean` the writing machine's folder is lean. In `holder` the third does not open it. */
 const kinds = ['plain', 'private', 'lean', 'holder']
 
 export interface WorkOptions extends BenchOptions {
   rows?: string[] | undefined
-  /** Of the rest after the first copy, and of all saves of a run. */
+  /** The duration of the pause after the initial sync, and the time over which a run's saves are spread. */
   periodMs: number
 }
 
 type Note = (what: string, unit: Figure['unit'], value: number) => void
 
-/** Throws REQUEST_INVALID. */
+/** Throws REQUEST_INVALID for invalid options, and on systems other than Linux. */
 export async function benchWork({ rows = kinds, ...options }: WorkOptions): Promise<BenchResult> {
   if (!platform.hasLinuxCalls)
     throw new NodeError('REQUEST_INVALID', 'bench work needs Linux, which counts the bytes that a process writes')

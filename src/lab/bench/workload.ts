@@ -1,5 +1,5 @@
-// What benchmarks work on: one large file and a folder of many small ones, random so that nothing is found twice, and the
-// ceiling of storing them, which is what `cp` and `sync` take for the same bytes.
+// Creates the input of benchmarks: one large file and a directory of many small ones, random so that nothing is
+// deduplicated. It also times `cp` and `sync`, the baseline for storing them.
 import { randomFillSync } from 'node:crypto'
 import { mkdir, open, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ export async function largeFile(directory: string, sizeBytes: number): Promise<s
   return path
 }
 
-/** Makes a folder of `count` files of 4 KiB, a hundred folders of them, and returns its path. */
+/** Creates a directory with `count` files of 4 KiB in 100 subdirectories, and returns its path. */
 export async function smallFiles(directory: string, count: number): Promise<string> {
   const root = join(directory, 'small')
   const buffer = new Uint8Array(smallFileBytes)
@@ -31,7 +31,7 @@ export async function smallFiles(directory: string, count: number): Promise<stri
   return root
 }
 
-/** Seconds that `cp` and `sync` take for the same bytes. */
+/** The seconds that it takes to copy `source` with `cp` and flush the copy with `sync`. */
 export function copySeconds(source: string, target: string): Promise<number> {
   return secondsOf(async () => {
     await run('cp', ['-r', source, target])

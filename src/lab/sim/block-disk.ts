@@ -1,37 +1,37 @@
-// The part of a simulated disk that holds the blocks of a store, as somebody sees it who takes the disk out and reads every
-// byte: what is durable there and true to its hash, and what is pinned. It can rot, and lose what it had, while the store
-// that runs on it knows nothing; it never repairs anything.
+// Direct access to the blocks on a simulated disk, bypassing the store. Checkers read which blocks are durable and
+// match their hashes, and which roots are pinned. Faults corrupt or destroy blocks without the store's knowledge.
+// Nothing here repairs a block.
 
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { textOf } from '../../base/bytes.ts'
-import { codecs, matches } from '../../core/block.ts'
 import { decodeEntry } from '../../content/store/entry.ts'
 import { tagOf } from '../../content/store/file-ids.ts'
 import { inlineKey } from '../../content/store/inline-blocks.ts'
 import { MemoryDisk } from '../../content/store/memory-disk.ts'
+import { codecs, matches } from '../../core/block.ts'
 
 export class BlockDisk {
   readonly memory = new MemoryDisk()
-  /** By the very bytes: hashing everything again at every look would take most of a run. */
-  readonly #true = new WeakMap<Uint8Array, boolean>()
-  /** What was found since the last change: everybody's disk is looked at every second. */
-  #found = { changes: 0, held: new Map<CID, boolean>(), pinned: new Map<CID, boolean>() }
+  /** Results of hash checks, by buffer identity. Hashing all blocks at every check would take most of a run. */
+  readonly #isIntact = new WeakMap<Uint8Array, boolean>()
+  /** Results cached until the disk changes, since checkers inspect every disk each second. */
+  #cache = { changes: 0, held: new Map<CID, boolean>(), pinned: new Map<CID, boolean>() }
 
   /** True if the block is durable, and its bytes are right. */
   holds(cid: CID): boolean {
-    return remembered(this.#sinceChange().held, cid, () => this.#holds(cid))
+    return cached(this.#currentCache().held, cid, () => this.#holds(cid))
   }
 
   #holds(cid: CID): boolean {
     const name = textOf(cid.multihash.bytes)
     const bytes = this.#bytesOf(name)
     if (!bytes) return false
-    const known = this.#true.get(bytes)
+    const known = this.#isIntact.get(bytes)
     if (known !== undefined) return known
-    const isTrue = matches(cid, bytes)
-    this.#true.set(bytes, isTrue)
-    return isTrue
+    const isIntact = matches(cid, bytes)
+    this.#isIntact.set(bytes, isIntact)
+    return isIntact
   }
 
   /** The block's bytes, if it is held. */
@@ -47,8 +47,8 @@ export class BlockDisk {
   }
 
   isPinned(root: CID): boolean {
-    const look = () => this.#map('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
-    return remembered(this.#sinceChange().pinned, root, look)
+    const compute = () => this.#map('pins').has(textOf(CID.createV1(root.code, root.multihash).bytes))
+    return cached(this.#currentCache().pinned, root, compute)
   }
 
   /** Returns a function that puts the disk back to what is durable now. No store may be open on it then. */
@@ -64,19 +64,19 @@ export class BlockDisk {
     }
   }
 
-  /** These blocks are gone or have rotted, and the catalog believes that they are there. */
+  /** Corrupts these blocks. The catalog still lists them. */
   lose(cids: readonly CID[]): void {
     for (const cid of cids) this.#garble(textOf(cid.multihash.bytes))
   }
 
-  /** Every block is gone, and the catalog believes that they are all there. */
+  /** Destroys every block. The catalog still lists them all. */
   loseAll(): void {
     for (const name of this.#map('index').keys()) this.#garble(name)
     this.memory.files.clear()
     this.memory.changes++
   }
 
-  /** An added disk dies with all its files. */
+  /** Marks an added data disk as dead, and deletes its block files. */
   kill(path: string): void {
     const { volumes, files, unnamed } = this.memory
     const volume = volumes.get(path)!
@@ -92,12 +92,13 @@ export class BlockDisk {
     return place !== undefined && tagOf(place.fileId) === this.memory.volumes.get(path)!.tag
   }
 
-  /** True while the store may see what is not durable yet. */
+  /** True while a commit is in progress, so that the store may see data that is not durable yet. */
   get isCommitting(): boolean {
     return this.memory.underway.size > 0
   }
 
-  // In place: a running store has the same bytes before it. Those of a file it may have from whoever wrote them: a copy.
+  // Inline blocks are corrupted in place, so that a running store, which shares the buffer, sees the damage. A file's
+  // bytes are copied first, because the code that wrote them may still use that buffer.
   #garble(name: string): void {
     const bytes = this.#bytesOf(name)
     if (!bytes) return
@@ -105,7 +106,7 @@ export class BlockDisk {
     const file = fileId === undefined ? undefined : this.memory.files.get(fileId)
     const rotten = file ? Uint8Array.from(file.bytes) : bytes
     for (let at = 0; at < bytes.byteLength; at += 16) rotten[offset + at]! ^= 0xff
-    this.#true.delete(rotten)
+    this.#isIntact.delete(rotten)
     this.memory.changes++
     if (file) this.memory.files.set(file.fileId, { ...file, bytes: rotten })
   }
@@ -129,14 +130,16 @@ export class BlockDisk {
   #map(name: string): Map<string, Uint8Array> {
     return (this.memory.maps.get(name) as Map<string, Uint8Array> | undefined) ?? new Map()
   }
-  #sinceChange() {
+  #currentCache() {
     const { changes } = this.memory
-    if (this.#found.changes !== changes) this.#found = { changes, held: new Map(), pinned: new Map() }
-    return this.#found
+    if (this.#cache.changes !== changes) this.#cache = { changes, held: new Map(), pinned: new Map() }
+    return this.#cache
   }
 }
 
-/** With the bytes, since rot changes those in place. */
+/**
+ * A deep copy of the catalog's tables, including the byte arrays, since simulated corruption modifies them in place.
+ */
 function copyOf(maps: MemoryDisk['maps']): MemoryDisk['maps'] {
   const copied = (value: unknown): unknown => (value instanceof Uint8Array ? Uint8Array.from(value) : value)
   return new Map(
@@ -144,10 +147,10 @@ function copyOf(maps: MemoryDisk['maps']): MemoryDisk['maps'] {
   )
 }
 
-function remembered(known: Map<CID, boolean>, cid: CID, look: () => boolean): boolean {
+function cached(known: Map<CID, boolean>, cid: CID, compute: () => boolean): boolean {
   const before = known.get(cid)
   if (before !== undefined) return before
-  const now = look()
+  const now = compute()
   known.set(cid, now)
   return now
 }

@@ -1,9 +1,10 @@
-// The twin of gossip: a message goes to every listener that the lines between hosts lead to at that moment, each copy with
-// its own delay, so that messages overtake each other. Some copies are lost and some come twice; the author is always true.
-// Bytes are counted as gossipsub spends them: everybody who gets a message passes it on to the rest of its mesh.
-import { limits } from '../../core/limits.ts'
+// Simulated gossip. A message reaches every subscriber to which a path of connections exists at that moment. Each copy
+// has its own delay, so messages can be reordered. Some copies are lost or duplicated, but the sender is never forged.
+// Traffic is counted as in gossipsub: every recipient forwards the message to the rest of its mesh.
+
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast } from '../../core/ports.ts'
+import { networkLimits } from '../../network/p2p/limits.ts'
 import { SimError } from './errors.ts'
 import type { Fabric, Host } from './fabric.ts'
 
@@ -15,7 +16,7 @@ const passedOn = 5
 const envelopeBytes = 180
 const twiceShare = 0.05
 
-export class Gossip {
+export class SimulatedGossip {
   readonly #fabric: Fabric
   readonly #listeners = new Map<Host, Map<string, Set<Listener>>>()
 
@@ -28,7 +29,7 @@ export class Gossip {
     this.#listeners.set(host, topics)
     return {
       publish: async (topic, bytes) => {
-        if (bytes.byteLength > limits.gossipBytesMax)
+        if (bytes.byteLength > networkLimits.gossipBytesMax)
           throw new SimError('GOSSIP_TOO_LARGE', `a message of ${bytes.byteLength} bytes is too large for broadcasts`)
         return host.machine.host === host ? this.#publish(host, topic, bytes.slice()) : 0
       },
@@ -72,13 +73,13 @@ export class Gossip {
     })
   }
 
-  /** Hosts that messages get to, over any number of hops, with the delay on the way. */
+  /** The hosts that are reachable over any number of hops, each with the total delay. */
   #reached(from: Host): Map<Host, number> {
     const delays = new Map([[from, 0]])
     for (const [host, delayMs] of delays) {
-      for (const line of this.#fabric.linesOf(host)) {
-        const next = line.other(host)
-        if (!line.isWhole || delays.has(next) || !this.#fabric.reaches(host.machine, next.machine)) continue
+      for (const connection of this.#fabric.connectionsOf(host)) {
+        const next = connection.other(host)
+        if (!connection.isWhole || delays.has(next) || !this.#fabric.reaches(host.machine, next.machine)) continue
         delays.set(next, delayMs + this.#fabric.delayMs(host.machine, next.machine))
       }
     }

@@ -1,27 +1,27 @@
-// The twin of a Channel: the two ends of a stream in the fabric. Bytes arrive in order, now and then cut or joined at
-// places where nobody wrote a boundary, and a writer waits while the other side does not read, as TCP makes it wait. What
-// is written is copied, so that no peer sees another's memory.
+// A simulated `Channel`: the two ends of a stream over a connection of fabric.ts. As with TCP, bytes arrive in order,
+// writes may be split or merged, and a writer blocks while the other side does not read. Written bytes are copied, so
+// peers share no memory.
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { SimError } from './errors.ts'
-import type { Host, Line, Stream } from './fabric.ts'
+import type { Host, SimulatedConnection, Stream } from './fabric.ts'
 
 /** Bytes written and not read by the other side before a writer waits. */
 const windowBytes = 256 * 1024
 /** Share of writes that arrive in two parts. */
 const splitShare = 0.05
-/** Where a machine has an uplink, what it writes leaves in pieces of this size. */
+/** A machine with an `uplink` sends its writes in packets of this size. */
 const packetBytes = 8 * 1024
 
 export class SimulatedStream implements Stream {
   readonly protocol: string
-  readonly line: Line
+  readonly line: SimulatedConnection
   readonly #ends: Map<Host, End>
 
-  private constructor(line: Line, opener: Host, protocol: string) {
+  private constructor(line: SimulatedConnection, opener: Host, protocol: string) {
     this.line = line
     this.protocol = protocol
     const other = line.other(opener)
@@ -36,13 +36,13 @@ export class SimulatedStream implements Stream {
     line.streams.add(this)
   }
 
-  /** Asks the other side for the first of the protocols that it speaks; undefined if it speaks none. */
-  static open(line: Line, opener: Host, protocols: string[]): Promise<SimulatedStream | undefined> {
+  /** Negotiates the first of the protocols that the other side supports; undefined if it supports none. */
+  static open(line: SimulatedConnection, opener: Host, protocols: string[]): Promise<SimulatedStream | undefined> {
     const other = line.other(opener)
     return new Promise((resolve, reject) => {
       const stillOpen = () => line.isOpenAt(opener)
-      if (!stillOpen()) return reject(lineLost())
-      const waiting = new Waiting(line, opener, reject)
+      if (!stillOpen()) return reject(connectionLost())
+      const waiting = new PendingStream(line, opener, reject)
       line.signal(other, () => {
         const protocol = protocols.find((name) => other.accepts(name))
         const stream = protocol === undefined ? undefined : new SimulatedStream(line, opener, protocol)
@@ -59,24 +59,24 @@ export class SimulatedStream implements Stream {
     return this.#ends.get(host)!
   }
 
-  lineClosed(host: Host): void {
-    this.#ends.get(host)?.break(lineLost())
+  connectionClosed(host: Host): void {
+    this.#ends.get(host)?.break(connectionLost())
   }
 
-  /** Both ends have said all they had to say. */
+  /** Removes the stream from its connection once both ends are done. */
   finished(): void {
     if ([...this.#ends.values()].every(({ isDone }) => isDone)) this.line.streams.delete(this)
   }
 }
 
-/** Stands among the streams of a line while one is being opened, to hear that the line closed. */
-class Waiting implements Stream {
+/** Placeholder for a stream that is being opened, so that the open fails if the connection closes. */
+class PendingStream implements Stream {
   readonly protocol = ''
-  readonly line: Line
+  readonly line: SimulatedConnection
   readonly #host: Host
   readonly #reject: (reason: Error) => void
 
-  constructor(line: Line, host: Host, reject: (reason: Error) => void) {
+  constructor(line: SimulatedConnection, host: Host, reject: (reason: Error) => void) {
     this.line = line
     this.#host = host
     this.#reject = reject
@@ -87,21 +87,21 @@ class Waiting implements Stream {
     this.line.streams.delete(this)
   }
 
-  lineClosed(host: Host): void {
+  connectionClosed(host: Host): void {
     if (host !== this.#host) return
     this.end()
-    this.#reject(lineLost())
+    this.#reject(connectionLost())
   }
 }
 
 class End implements Channel {
   readonly #stream: SimulatedStream
   readonly #host: Host
-  readonly #lane: ReturnType<Line['lane']>
+  readonly #lane: ReturnType<SimulatedConnection['lane']>
   other!: End
   #unread: Uint8Array[] = []
   #unreadBytes = 0
-  /** In all. */
+  /** Total bytes read at this end. */
   #readBytes = 0
   /** Bytes that this end has sent and the other side has not read. */
   #inFlightBytes = 0
@@ -140,11 +140,11 @@ class End implements Channel {
     const { uplink } = this.#host.machine
     const bytes = new Uint8Array(Buffer.concat(uplink ? pieces.map(uplink.garble) : pieces))
     if (bytes.byteLength > 0) this.#send(bytes)
-    if (this.#inFlightBytes > windowBytes) await this.#taken(signal)
+    if (this.#inFlightBytes > windowBytes) await this.#waitForWindow(signal)
   }
 
-  /** Waits until the other side has read. One that takes next to nothing for a while is dropped, as the port promises. */
-  async #taken(signal: AbortSignal | undefined): Promise<void> {
+  /** Waits for room in the send window. Aborts the stream if the reader stalls, as the `Channel` port specifies. */
+  async #waitForWindow(signal: AbortSignal | undefined): Promise<void> {
     let readBytes = this.other.#readBytes
     let cancel = () => {}
     const watch = () => {
@@ -158,7 +158,7 @@ class End implements Channel {
     watch()
     try {
       while (this.#inFlightBytes > windowBytes) {
-        await this.#change(signal)
+        await this.#nextChange(signal)
         this.#throwIfBroken()
       }
     } finally {
@@ -172,7 +172,7 @@ class End implements Channel {
       if (this.#unread.length > 0) return this.#take()
       this.#throwIfBroken()
       if (this.#isEnded) return undefined
-      await this.#change(signal)
+      await this.#nextChange(signal)
     }
   }
 
@@ -197,7 +197,7 @@ class End implements Channel {
 
   break(reason: Error): void {
     if (this.#broken) return
-    // A stream that had ended well before its line closed has ended well.
+    // A stream that has already ended normally is not affected when its connection closes.
     if (this.isDone) return
     this.#broken = reason
     this.#gone.abort(reason)
@@ -246,7 +246,7 @@ class End implements Channel {
     this.#unread = []
     this.#readBytes += this.#unreadBytes
     other.#inFlightBytes -= this.#unreadBytes
-    // The window opens with the acknowledgement; its delay is spared, since nothing depends on it.
+    // The window reopens at once. The delay of the acknowledgement is not simulated, since nothing depends on it.
     if (other.#inFlightBytes <= windowBytes && other.#inFlightBytes + this.#unreadBytes > windowBytes) other.#changed()
     this.#unreadBytes = 0
     return taken
@@ -256,7 +256,7 @@ class End implements Channel {
     if (this.#broken) throw this.#broken
   }
 
-  #change(signal: AbortSignal | undefined): Promise<void> {
+  #nextChange(signal: AbortSignal | undefined): Promise<void> {
     return abortable(new Promise<void>((resolve) => this.#onChange.push(resolve)), signal)
   }
 
@@ -267,6 +267,6 @@ class End implements Channel {
   }
 }
 
-function lineLost(): SimError {
+function connectionLost(): SimError {
   return new SimError('STREAM_BROKEN', 'the connection closed in the middle', { retryable: true })
 }

@@ -1,5 +1,5 @@
-// The operations of simulated clients that are under way. A client gives up after a while, or when its peer goes away; the
-// call that it made must come back all the same, if its program still runs.
+// Tracks the pending operations of simulated clients. A client gives up after a timeout, or when its peer stops. The
+// underlying call must still return, as long as the peer's program runs.
 import type { Cluster, SimulatedPeer } from './cluster.ts'
 import type { OperationBase } from './history.ts'
 
@@ -9,7 +9,7 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
   protected readonly cluster: Cluster<P>
   readonly #patienceMs: number
   readonly #inFlight = new Map<O, { at: SimulatedPeer<P>; cancel: () => void }>()
-  /** Calls that have not come back, with the program that was asked. */
+  /** Calls that have not returned, each with the program that received it. */
   readonly #calls = new Map<O, P>()
 
   constructor(cluster: Cluster<P>, { patienceMs }: { patienceMs: number }) {
@@ -17,18 +17,18 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
     this.#patienceMs = patienceMs
   }
 
-  /** Begins one random operation at a random peer; it goes on by itself. */
+  /** Starts one random operation on a random peer, without waiting for it. */
   abstract step(): void
 
   protected abstract giveUp(operation: O, error: string): void
 
-  /** Peers that can be asked now; none while many operations are under way. */
+  /** Peers that can take an operation now. Empty while too many operations are pending. */
   awake(): SimulatedPeer<P>[] {
     if (this.#inFlight.size >= inFlightMax) return []
     return this.cluster.running().filter(({ run }) => !run!.clock.asleep)
   }
 
-  /** Counts an operation until the returned function is called, when its call has come back. */
+  /** Tracks an operation. Call the returned function when the underlying call returns. */
   protected track(operation: O, at: SimulatedPeer<P>, program: P): () => void {
     const cancel = this.cluster.time.schedule(this.#patienceMs, () => this.#giveUp(operation, 'its client gave up'))
     this.#inFlight.set(operation, { at, cancel })
@@ -39,12 +39,15 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
     }
   }
 
-  /** Operations at a peer that is gone end without an answer. */
+  /** Gives up the pending operations of a peer that has stopped or crashed. */
   abandon(peer: SimulatedPeer<P>): void {
     for (const [operation, { at }] of this.#inFlight) if (at === peer) this.#giveUp(operation, 'its peer went away')
   }
 
-  /** Calls that never came back from programs that still run: everything that waits has a limit. */
+  /**
+   * Calls to running programs that have not returned. At the end of a run each is a bug, since every wait must be
+   * bounded.
+   */
   hanging(): O[] {
     const running = new Set(this.cluster.running().map(({ run }) => run!.program))
     return [...this.#calls].flatMap(([operation, program]) => (running.has(program) ? [operation] : []))

@@ -1,10 +1,10 @@
-// Time in a simulation. Nothing passes but what is scheduled: events fire in the order of their due times, ties in the order
-// in which they were made, and every promise settles between two of them, so that one seed gives one run. The event loop
-// gets one real turn an event, in which Node drains all microtasks and reports rejections that nobody handles; code that
-// waits for sockets, files or threads is not simulated and must not run here.
+// Simulated time, which advances from one scheduled event to the next. Events fire in the order of their due times,
+// ties in the order of creation, and promises settle between events, so a seed determines a run. After each event, Node
+// gets one real turn of the event loop to drain microtasks and report unhandled rejections. Code that waits for real
+// sockets, files or threads must not run here.
 //
-// A peer sees this time through a clock of its own: its wall clock may be off and may jump, its timers stand still while
-// its machine sleeps, and nothing fires any more once it has crashed.
+// Each peer has its own `PeerClock`. Its wall time may be skewed and may jump, its timers pause while the machine
+// sleeps, and none fires after a crash.
 import type { Clock } from '../../base/clock.ts'
 
 interface Event {
@@ -20,13 +20,13 @@ export const startWallMs = Date.UTC(2030, 0, 1)
 /** Node's shortest timer. Without it, rounding would let a worker wait for a moment that never comes. */
 const leastTimerMs = 1
 
-/** Timers from this length on are taken for periodic work when time is skipped. */
+/** Timers of at least this length count as periodic work when time is skipped. */
 const longTimerMs = 45_000
 
-/** Events without time passing, after which something runs in circles. */
+/** More events than this at one instant are treated as an infinite loop. */
 const sameTimeMost = 100_000
 
-/** Cancelled events may stay queued up to this share; then they are swept out. */
+/** Cancelled events are purged once they exceed this number and make up more than half of the queue. */
 const sweepFrom = 1_024
 
 const bits = new DataView(new ArrayBuffer(8))
@@ -71,7 +71,7 @@ export class SimulatedTime {
     for (let count = 0; count < 2; count++) await turn()
   }
 
-  /** Runs until `isDone` holds or `limitMs` have passed; true if it was done. What an event throws is thrown here. */
+  /** Runs until `isDone` holds, which returns true, or until `limitMs` have passed. Errors of events propagate. */
   async run(limitMs: number, isDone: () => boolean = () => false): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
     let sameTime = 0
@@ -92,7 +92,7 @@ export class SimulatedTime {
         throw new Error(`${sameTimeMost} events, and time does not pass: something runs in circles`)
       this.#nowMs = next.dueMs
       this.#fired++
-      this.#count(next)
+      this.#addToDigest(next)
       fire()
       await turn()
     }
@@ -100,7 +100,7 @@ export class SimulatedTime {
     return isDone()
   }
 
-  /** Runs until the promise settles, and gives what it gives. Throws if it does not within `limitMs`. */
+  /** Runs until the promise settles, and returns its result. Throws if that takes longer than `limitMs`. */
   async until<T>(promise: Promise<T>, limitMs: number): Promise<T> {
     let isSettled = false
     const settle = () => {
@@ -111,7 +111,7 @@ export class SimulatedTime {
     return await promise
   }
 
-  #count({ dueMs, order }: Event): void {
+  #addToDigest({ dueMs, order }: Event): void {
     bits.setFloat64(0, dueMs)
     this.#mix(bits.getInt32(0))
     this.#mix(bits.getInt32(4))
@@ -210,7 +210,7 @@ export class PeerClock implements Clock {
     return this.#asleepSinceMs !== undefined
   }
 
-  /** Timers that have not fired: none is left by a program that has stopped well. */
+  /** The number of timers that have not fired. A clean stop of the program leaves none. */
   get pendingTimers(): number {
     return this.#timers.size
   }
@@ -244,7 +244,7 @@ export class PeerClock implements Clock {
     this.#skewMs += byMs
   }
 
-  /** Leaves out a stretch of time. Periodic work becomes due, while short timers, such as deadlines, keep their remaining time. */
+  /** Skips a period. Periodic work becomes due, while short timers, such as deadlines, keep their remaining time. */
   skip(byMs: number): void {
     this.#skewMs += byMs
     this.#sleptMs -= byMs
@@ -257,7 +257,7 @@ export class PeerClock implements Clock {
     }
   }
 
-  /** Sends the machine to sleep: its timers stand still, as a laptop's do, and the wall clock goes on. */
+  /** Suspends the machine. As on a laptop, timers pause and the wall clock keeps running. */
   sleep(): void {
     if (this.asleep) return
     this.#asleepSinceMs = this.#time.nowMs
@@ -271,7 +271,7 @@ export class PeerClock implements Clock {
     for (const timer of this.#timers) this.#arm(timer)
   }
 
-  /** The machine is gone: nothing fires any more, and what asks for a timer waits for ever. */
+  /** Cancels all timers when the program ends. Timers that are set later never fire. */
   stop(): void {
     this.#isStopped = true
     for (const timer of this.#timers) timer.cancel?.()

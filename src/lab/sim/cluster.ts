@@ -1,17 +1,17 @@
-// A cluster in one process: machines with disks, the programs that run on them, and everything that may happen to them. Who
-// stands where, how far clocks are off and how long anything takes comes from one seed. The programs get ports and nothing
-// else; what they are made of is the business of whoever starts them.
+// A cluster in one process: machines with disks, the programs that run on them, and ways to crash, suspend and
+// partition them. Identities, clock skew and all delays derive from one seed. The caller supplies the programs, which
+// reach their environment only through `MachinePorts`.
 import { base58btc } from 'multiformats/bases/base58'
 import type { Log } from '../../base/log.ts'
 import { type Random, seededRandom } from '../../base/random.ts'
-import { sha256 } from '../../core/block.ts'
-import type { PeerId } from '../../core/peer.ts'
-import type { Admission, Broadcast, LinksOf, Network, Signer, Table } from '../../core/ports.ts'
-import { KeptSecrets } from '../../peer/node/stored-secrets.ts'
 import { openMemoryStore } from '../../content/store/memory.ts'
 import type { UserFile } from '../../content/store/memory-disk.ts'
 import type { Store } from '../../content/store/open.ts'
-import { Gossip } from './broadcast.ts'
+import { sha256 } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Admission, Broadcast, LinksOf, Network, Signer, Table } from '../../core/ports.ts'
+import { StoredSecrets } from '../../peer/node/stored-secrets.ts'
+import { SimulatedGossip } from './broadcast.ts'
 import { PeerClock, SimulatedTime } from './clock.ts'
 import { type MountedDisk, SimulatedDisk } from './disk.ts'
 import { Fabric, type Machine } from './fabric.ts'
@@ -19,9 +19,9 @@ import { SimulatedNetwork } from './network.ts'
 import { simulatedAdmission, simulatedSigner } from './proofs.ts'
 import { fork } from './random.ts'
 
-/** What a program is given to run on. */
+/** The simulated environment of one run of a program. */
 export interface MachinePorts {
-  /** What people call the peer in a history. */
+  /** The peer's short name in a history, such as `p1`. */
   name: string
   network: Network
   broadcast: Broadcast
@@ -42,12 +42,12 @@ export interface MachinePorts {
   onPowerLoss(listener: () => void): void
   zone: string
   capacity: number
-  /** What people call the others. */
+  /** The short name of another peer. */
   nameOf(peer: PeerId): string
-  /** Addresses of peers that it was invited by, with `/p2p/` tails. */
+  /** Addresses of the peers that invited this one, with `/p2p/` suffixes. */
   invitedBy: string[]
-  /** Only where members replace the secret. */
-  secrets: KeptSecrets | undefined
+  /** Set only in runs that rotate the cluster secret. */
+  secrets: StoredSecrets | undefined
 }
 
 export type StartProgram<P extends AsyncDisposable> = (ports: MachinePorts) => Promise<P>
@@ -85,15 +85,15 @@ export interface ClusterOptions {
   loss?: number
   /** True if disks acknowledge before they sync. */
   disksLie?: boolean | undefined
-  /** True if members replace the secret of their cluster. */
+  /** True if members rotate the cluster secret. */
   rotates?: boolean
-  /** Bytes that the next machine gives to the cluster; 100 GB each if nobody says. */
+  /** Returns the capacity of the next machine in bytes. Default: 100 GB. */
   capacityOf?: () => number
 }
 
 const secret = 'one for all'
-/** A disk with a cache of half a second that calls it the disk. */
-const lies = { acknowledgesEarly: true, slowness: 250 }
+/** Faults of a disk that acknowledges writes half a second before they are durable. */
+const earlyAckFaults = { acknowledgesEarly: true, slowness: 250 }
 const startLimitMs = 120_000
 
 export class Cluster<P extends AsyncDisposable> {
@@ -102,14 +102,14 @@ export class Cluster<P extends AsyncDisposable> {
   readonly fabric: Fabric
   readonly peers: SimulatedPeer<P>[] = []
   skippedMs = 0
-  /** Machines whose wall clock has been set at some time. */
+  /** Machines whose wall clock `skew` has shifted. */
   readonly skewed = new Set<SimulatedPeer<P>>()
-  readonly #gossip: Gossip
+  readonly #gossip: SimulatedGossip
   readonly #deps: ClusterDeps<P>
   readonly #zones: number
   readonly #disksLie: boolean
   readonly #capacityOf: () => number
-  /** What an invite line holds; undefined where nobody replaces the secret. */
+  /** The initial cluster secret, as an invite contains it. Undefined in runs without rotation. */
   readonly #invited: Uint8Array | undefined
 
   constructor(
@@ -123,7 +123,7 @@ export class Cluster<P extends AsyncDisposable> {
     this.random = seededRandom(seed)
     if (rotates) this.#invited = sha256(Buffer.from(secret))
     this.fabric = new Fabric({ time: this.time, random: fork(this.random) }, { loss })
-    this.#gossip = new Gossip(this.fabric)
+    this.#gossip = new SimulatedGossip(this.fabric)
   }
 
   /** A new machine with an empty disk, which is not started yet. */
@@ -142,7 +142,7 @@ export class Cluster<P extends AsyncDisposable> {
       skewMs: this.skippedMs,
       run: undefined,
     }
-    if (this.#disksLie) Object.assign(added.disk.faults, lies)
+    if (this.#disksLie) Object.assign(added.disk.faults, earlyAckFaults)
     this.peers.push(added)
     return added
   }
@@ -160,7 +160,7 @@ export class Cluster<P extends AsyncDisposable> {
     return this.peers.find((peer) => peer.name === name)
   }
 
-  /** Starts the program with what its disk kept. Resolves when it is up; never, if it crashes before. */
+  /** Starts the program on the disk's durable data. Never resolves if the program crashes during startup. */
   async start(peer: SimulatedPeer<P>): Promise<P> {
     if (peer.run) throw new Error(`${peer.name} runs already`)
     peer.machine.isOn = true
@@ -168,7 +168,7 @@ export class Cluster<P extends AsyncDisposable> {
     const { machine, book } = peer
     const disk = peer.disk.mount(clock)
     const [self, invited] = [peer.peer, this.#invited]
-    const secrets = invited && new KeptSecrets({ clock, table: disk.table('home') }, { self, invited })
+    const secrets = invited && new StoredSecrets({ clock, table: disk.table('home') }, { self, invited })
     const network = new SimulatedNetwork(
       { fabric: this.fabric, machine, clock, book },
       { self, cluster: secret, secrets },
@@ -209,7 +209,7 @@ export class Cluster<P extends AsyncDisposable> {
     return program
   }
 
-  /** Runs until all of these programs are up. */
+  /** Starts the programs of these peers, and runs the simulation until all are up. */
   async startAll(peers: SimulatedPeer<P>[]): Promise<void> {
     await this.time.until(Promise.all(peers.map((peer) => this.start(peer))), startLimitMs)
   }
@@ -224,7 +224,7 @@ export class Cluster<P extends AsyncDisposable> {
     this.#end(peer, run)
   }
 
-  /** The program dies in the middle of whatever it does. `power` takes the machine with it. */
+  /** Kills the program immediately. With `power`, the whole machine loses power. */
   crash(peer: SimulatedPeer<P>, { power }: { power: boolean }): void {
     const { run } = peer
     if (!run) return
@@ -235,7 +235,7 @@ export class Cluster<P extends AsyncDisposable> {
     this.fabric.changed()
   }
 
-  /** A crash after which the disk is empty. Who the peer is was kept elsewhere. */
+  /** Crashes the machine and empties its disk. The peer keeps its identity. */
   wipe(peer: SimulatedPeer<P>): void {
     this.crash(peer, { power: true })
     peer.disk.wipe()
@@ -258,14 +258,14 @@ export class Cluster<P extends AsyncDisposable> {
     this.fabric.changed()
   }
 
-  /** Sets a wall clock off, for as long as the machine lives. */
+  /** Shifts a machine's wall clock. The offset survives restarts. */
   skew(peer: SimulatedPeer<P>, byMs: number): void {
     this.skewed.add(peer)
     peer.skewMs += byMs
     peer.run?.clock.jump(byMs)
   }
 
-  /** Leaves out a stretch of time on all machines, running or not. */
+  /** Skips a period on all machines, running or not. */
   skip(byMs: number): void {
     this.skippedMs += byMs
     for (const peer of this.peers) {
@@ -274,7 +274,7 @@ export class Cluster<P extends AsyncDisposable> {
     }
   }
 
-  /** Nobody of one side hears the other; with `oneWay` the others still hear them. */
+  /** Cuts all links between `side` and the other peers. With `oneWay`, only traffic towards `side` is cut. */
   partition(side: SimulatedPeer<P>[], { oneWay = false }: { oneWay?: boolean } = {}): void {
     for (const inside of side) {
       for (const outside of this.peers) {
@@ -285,18 +285,18 @@ export class Cluster<P extends AsyncDisposable> {
     }
   }
 
-  /** Ends every partition, every sleep and every trouble of disks; the dead stay dead. */
+  /** Ends all partitions and disk faults, and wakes all machines. Does not restart stopped programs. */
   healAll(): void {
     this.fabric.heal()
     for (const peer of this.peers) {
-      peer.disk.faults.slowness = this.#disksLie ? lies.slowness : 1
+      peer.disk.faults.slowness = this.#disksLie ? earlyAckFaults.slowness : 1
       peer.disk.faults.isFull = false
       this.wake(peer)
     }
   }
 }
 
-/** A PeerId's bytes as they really are: the identity multihash of an Ed25519 public key. */
+/** Random bytes in the format of a real PeerId: the identity multihash of an Ed25519 public key. */
 function publicKeyOf(random: Random): Uint8Array {
   return Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20, ...random.bytes(32))
 }

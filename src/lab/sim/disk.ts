@@ -1,6 +1,6 @@
-// The disk of a simulated machine. A write is seen once it is committed and survives once it is synced, a little later, as
-// with the real catalog; a crash takes everything that was not synced, except that a random beginning of the queue may have
-// reached the disk all the same. Disks can be slow, full, or liars that acknowledge before they sync.
+// The disk of a simulated machine. As with the real catalog, a write is visible once it is committed, and durable once
+// it is synced a little later. A crash discards the unsynced writes, except for a random prefix of them. A disk can be
+// slow or full, or acknowledge writes before it syncs them.
 import { compareByCodePoint, firstAtLeast } from '../../base/code-points.ts'
 import type { Random } from '../../base/random.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
@@ -8,7 +8,7 @@ import { BlockDisk } from './block-disk.ts'
 import type { PeerClock } from './clock.ts'
 import { SimError } from './errors.ts'
 
-/** Between two syncs: a group commit takes all that came meanwhile. */
+/** Delay of a group commit, which includes all writes that arrive meanwhile. */
 const commitMs = 0.5
 const syncMs = 2
 
@@ -23,15 +23,15 @@ export interface DiskFaults {
   /** A sync takes this many times longer. */
   slowness: number
   isFull: boolean
-  /** Acknowledges what a crash may still take. */
+  /** Acknowledges writes before they are durable. */
   acknowledgesEarly: boolean
 }
 
-/** What a machine keeps while it is off. */
+/** A machine's durable state, which persists while it is off. */
 export class SimulatedDisk {
   readonly faults: DiskFaults = { slowness: 1, isFull: false, acknowledgesEarly: false }
   readonly #random: Random
-  /** What has been synced. */
+  /** The synced entries, by table. */
   #durable = new Map<string, Map<string, Uint8Array>>()
   #mounted: MountedDisk | undefined
   #blocks = new BlockDisk()
@@ -40,23 +40,23 @@ export class SimulatedDisk {
     this.#random = random
   }
 
-  /** What the store of the machine lies on. */
+  /** The part of the disk that backs the machine's block store. */
   get blocks(): BlockDisk {
     return this.#blocks
   }
 
-  /** Starts a machine with what was synced. */
+  /** Mounts the synced data for a new run of the program. */
   mount(clock: PeerClock): MountedDisk {
     this.#mounted = new MountedDisk(clock, this.faults, copyOf(this.#durable), (writes) => apply(this.#durable, writes))
     return this.#mounted
   }
 
-  /** The machine crashes: some of what waited for the disk, oldest first, may be there when it is mounted again. */
+  /** Simulates a crash, which a random prefix of the unsynced writes survives. */
   crash(): void {
     const waiting = this.#mounted?.stop() ?? []
     this.#mounted = undefined
     this.#blocks.memory.losePower(this.#random)
-    // A liar's cache is gone as a whole.
+    // A disk that acknowledges early loses its whole cache.
     if (this.faults.acknowledgesEarly) return
     apply(this.#durable, waiting.slice(0, Math.floor(this.#random.unit() * (waiting.length + 1))))
   }
@@ -113,12 +113,12 @@ export class MountedDisk {
     }
   }
 
-  /** Lets one write of a store through, which takes as long as a table's; never once the machine is gone. */
+  /** Delays one write of the block store as long as a table write takes. Never resolves after a crash. */
   commit(): Promise<void> {
     if (this.#isStopped) return new Promise(() => {})
-    const told = this.onNextWrite
+    const listener = this.onNextWrite
     this.onNextWrite = undefined
-    told?.()
+    listener?.()
     return new Promise((resolve, reject) =>
       this.#clock.timer(commitMs, () => {
         if (this.#faults.isFull) reject(new Error('no space left on the disk'))
@@ -127,7 +127,7 @@ export class MountedDisk {
     )
   }
 
-  /** Nothing is done any more; gives the writes that were not synced, oldest first. */
+  /** Stops all writing. Returns the unsynced writes, oldest first. */
   stop(): Pending[] {
     this.#isStopped = true
     const waiting = [...this.#syncing, ...this.#queue]

@@ -1,4 +1,4 @@
-// What the twins of network and disk answer when they fail: the codes of the real ones, since callers go by them.
+// Errors of the simulated network and disk. They use the codes of the real ones, since callers branch on the code.
 import { CodedError } from '../../base/errors.ts'
 
 export type SimErrorCode =

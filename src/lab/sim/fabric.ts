@@ -1,38 +1,38 @@
-// The wires of a simulation: machines with addresses, the delay and loss between them, who cannot reach whom, and
-// connections that behave as TCP does. A connection delivers each stream in order or not at all: loss makes it late, a cut
-// link makes it stall, and one that stays cut breaks, at each end in its own time. Streams overtake each other.
+// The transport layer of a simulation: machines with addresses, delay and loss between them, partitions, and TCP-like
+// connections. Each stream is delivered in order or not at all, but streams can overtake each other. Packet loss delays
+// a connection, and a cut link stalls it. If the link stays cut, each end times out independently.
 //
-// A Host is one run of a program on a machine; a machine that restarts has a new one. What a network port makes of a Host
-// is in network.ts. All chance comes from the seed.
+// A `Host` is one run of a program, so a restart creates a new one. network.ts builds the `Network` port on top of it.
+// All randomness derives from the seed.
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { KeptSecrets } from '../../peer/node/stored-secrets.ts'
+import type { StoredSecrets } from '../../peer/node/stored-secrets.ts'
 import type { PeerClock, SimulatedTime } from './clock.ts'
 
-/** How a running program takes part: what the fabric calls when something arrives. */
+/** A running program as the fabric sees it, with callbacks for connections and incoming streams. */
 export interface Host {
   readonly self: PeerId
   readonly machine: Machine
   readonly clock: PeerClock
-  /** The cluster whose secret it holds: others are refused in the handshake. */
+  /** Stands for the cluster secret. The handshake fails between hosts with different values. */
   readonly cluster: string
-  /** Only where members replace the secret. */
-  readonly secrets: KeptSecrets | undefined
-  opened(line: Line, direction: 'in' | 'out'): void
-  closed(line: Line): void
-  /** A peer has opened a stream; undefined when nobody serves the protocol here. */
+  /** Set only in runs that rotate the cluster secret. */
+  readonly secrets: StoredSecrets | undefined
+  opened(line: SimulatedConnection, direction: 'in' | 'out'): void
+  closed(line: SimulatedConnection): void
+  /** True if this host has a handler for the protocol. */
   accepts(protocol: string): boolean
   accepted(stream: Stream): void
 }
 
-/** How bytes leave a machine, for tests that need to say it, and what goes wrong with them. */
+/** A machine's outgoing link, for tests that control its delay, bandwidth and faults. */
 export interface Uplink {
   delayMs: number
   bytesPerSecond: number
-  /** When it has carried all that it was given. */
+  /** The time at which all queued bytes will have been sent. */
   freeAtMs: number
-  /** What is written to streams from now on stays on the wire, for good. */
+  /** Bytes that are written to streams while this is true are never delivered. */
   isStalled: boolean
   garble: (bytes: Uint8Array) => Uint8Array
 }
@@ -42,13 +42,13 @@ export interface Machine {
   readonly zone: string
   /** The program that runs on it now. */
   host: Host | undefined
-  /** Off means that nobody answers, not even to refuse. */
+  /** Dials to a machine that is off time out instead of being refused. */
   isOn: boolean
-  /** Bytes that it has put on the wire. */
+  /** Total bytes sent, including protocol overhead. */
   sentBytes: number
-  /** Nobody can dial it, and it can dial others. */
+  /** The machine refuses incoming connections, but can still dial. */
   refuses?: boolean
-  /** Undefined: the zones decide how long a segment takes, whatever its size. */
+  /** Without an uplink, a segment's delay depends on the zones and not on its size. */
   uplink?: Uplink
   /** Sees every write to a stream and every broadcast that is sent to this machine. */
   tap?: (bytes: Uint8Array) => void
@@ -61,32 +61,32 @@ export interface FabricOptions {
 
 /** Round trips of a handshake: TCP, Noise and yamux, identify. */
 const handshakeTrips = 2.5
-/** What each end sends in one: keys, certificates and the settings of the muxer, then protocols and addresses of identify. */
+/** Bytes that each end sends in a handshake: keys, certificates, muxer settings, and the identify message. */
 const handshakeBytes = 1_500
 /** What a segment carries besides its payload: TCP/IP, Noise and yamux headers. */
 const segmentOverheadBytes = 84
 /**
- * What each end of an open line sends for libp2p's pings, which are counted beside the rest: both ends open a stream every
- * 10 s, agree on the protocol, say 32 bytes and close, in four segments each way.
+ * Traffic of libp2p's pings at each end of a connection, which `sentBytes` excludes. Every 10 s both ends open a
+ * stream, negotiate the protocol, send 32 bytes and close it, in four segments each way.
  */
 export const pingBytesPerSecond = (2 * (4 * segmentOverheadBytes + 71)) / 10
-/** TCP sends again after this long at first. */
+/** TCP's initial retransmission timeout. */
 const resendMs = 200
-/** A line that stays cut is given up after this long at the earliest: the keep-alive ping. */
+/** Minimum time until the keep-alive ping closes a connection over a cut link. */
 const giveUpMs = 8_000
 const giveUpSpreadMs = 14_000
-/** A dial that nobody answers. */
+/** A dial to an unreachable machine fails after this time. */
 const dialTimeoutMs = 4_000
 
 export class Fabric {
   readonly time: SimulatedTime
   readonly random: Random
   readonly machines = new Map<string, Machine>()
-  readonly lines = new Set<Line>()
-  readonly #linesByHost = new Map<Host, Set<Line>>()
+  readonly lines = new Set<SimulatedConnection>()
+  readonly #connectionsByHost = new Map<Host, Set<SimulatedConnection>>()
   loss: number
   readonly #cuts = new Set<string>()
-  /** Machines without any link, whatever is healed. Call `changed` after changing it. */
+  /** Machines without any network link. `heal` does not reconnect them. Call `changed` after modifying the set. */
   readonly unplugged = new Set<Machine>()
   readonly #delays = new Map<string, number>()
 
@@ -102,7 +102,7 @@ export class Fabric {
     return machine
   }
 
-  /** One way of a link is cut until healed: asymmetric partitions cut only some. */
+  /** Cuts one direction of a link until `heal` is called, which allows asymmetric partitions. */
   cut(from: Machine, to: Machine): void {
     this.#cuts.add(`${from.address}>${to.address}`)
     this.changed()
@@ -113,14 +113,14 @@ export class Fabric {
     this.changed()
   }
 
-  /** True while what one machine sends gets to the other. */
+  /** True if packets from `from` currently reach `to`. */
   reaches(from: Machine, to: Machine): boolean {
     const awake = (machine: Machine) => machine.isOn && !machine.host?.clock.asleep
     if (this.unplugged.size > 0 && (this.unplugged.has(from) || this.unplugged.has(to))) return false
     return awake(from) && awake(to) && (this.#cuts.size === 0 || !this.#cuts.has(`${from.address}>${to.address}`))
   }
 
-  /** To be called after a machine went off or on, slept or woke. */
+  /** Rechecks all connections. Call this after a link changed, or a machine went off or on, slept or woke. */
   changed(): void {
     for (const line of this.lines) line.reachChanged()
   }
@@ -133,7 +133,7 @@ export class Fabric {
     return delayMs
   }
 
-  /** Two points of a zone are half a millisecond apart, two zones 4 to 40. */
+  /** One-way delay: 0.5 ms within a zone, and a fixed 4 to 40 ms for each pair of zones. */
   #baseMs(from: Machine, to: Machine): number {
     if (from.zone === to.zone) return 0.5
     const pair = from.zone < to.zone ? `${from.zone} ${to.zone}` : `${to.zone} ${from.zone}`
@@ -145,14 +145,14 @@ export class Fabric {
   }
 
   /**
-   * Dials an address. Calls back with the line, or with why there is none, in simulated time; with neither if the dialing
-   * machine is gone by then.
+   * Dials an address. After a simulated delay, calls `done` with the connection or the reason for the failure. `done`
+   * is not called if the dialing program has ended by then.
    */
   dial(
     from: Host,
     address: string,
     peer: PeerId | undefined,
-    done: (line: Line | undefined, why: string) => void,
+    done: (line: SimulatedConnection | undefined, why: string) => void,
   ): void {
     const target = this.machines.get(address)
     const later = (delayMs: number, act: () => void) =>
@@ -172,44 +172,45 @@ export class Fabric {
         return done(undefined, `${address} is of another cluster`)
       if (this.#isFull(to) || this.#isFull(from)) return done(undefined, `${address} has too many connections`)
       if (from.machine.host !== from || to === from) return done(undefined, 'it is this peer itself')
-      done(this.#line(from, to), '')
+      done(this.#connect(from, to), '')
     }
     later(tripMs * (target.host ? handshakeTrips : 1), connect)
   }
 
-  linesOf(host: Host): Iterable<Line> {
-    return this.#linesByHost.get(host) ?? []
+  connectionsOf(host: Host): Iterable<SimulatedConnection> {
+    return this.#connectionsByHost.get(host) ?? []
   }
 
   #isFull(host: Host): boolean {
-    return (this.#linesByHost.get(host)?.size ?? 0) >= limits.connectionsMax
+    return (this.#connectionsByHost.get(host)?.size ?? 0) >= limits.connectionsMax
   }
 
-  /** The line is gone at one of its ends. */
-  forget(line: Line, host: Host): void {
-    this.#linesByHost.get(host)?.delete(line)
+  /** Unregisters one end of a connection, and the connection itself once both ends are closed. */
+  forget(line: SimulatedConnection, host: Host): void {
+    this.#connectionsByHost.get(host)?.delete(line)
     if (!line.isOpenAt(line.other(host))) this.lines.delete(line)
   }
 
-  #line(from: Host, to: Host): Line {
-    for (const line of this.linesOf(from)) if (line.isWhole && line.other(from) === to) return line
-    const line = new Line(this, from, to)
+  #connect(from: Host, to: Host): SimulatedConnection {
+    for (const line of this.connectionsOf(from)) if (line.isWhole && line.other(from) === to) return line
+    const line = new SimulatedConnection(this, from, to)
     this.lines.add(line)
     for (const host of [from, to]) host.machine.sentBytes += handshakeBytes
-    for (const host of [from, to]) this.#linesByHost.set(host, (this.#linesByHost.get(host) ?? new Set()).add(line))
+    for (const host of [from, to])
+      this.#connectionsByHost.set(host, (this.#connectionsByHost.get(host) ?? new Set()).add(line))
     to.opened(line, 'in')
     from.opened(line, 'out')
     return line
   }
 
-  /** Ends every line of a host. A killed program's machine tells the others; a machine without power says nothing. */
+  /** Closes all connections of a host. `isTold`: the remote ends are notified, as after a kill but not a power cut. */
   leave(host: Host, { isTold }: { isTold: boolean }): void {
-    for (const line of [...this.linesOf(host)]) line.endAt(host, { isTold })
-    this.#linesByHost.delete(host)
+    for (const line of [...this.connectionsOf(host)]) line.endAt(host, { isTold })
+    this.#connectionsByHost.delete(host)
   }
 }
 
-/** Bytes or signs on their way in one direction of one stream: delivered in order. */
+/** The data and control messages in transit in one direction of one stream. They are delivered in order. */
 interface Lane {
   readonly to: Host
   readonly queue: (() => void)[]
@@ -217,12 +218,12 @@ interface Lane {
 }
 
 /** A connection between two hosts. */
-export class Line {
+export class SimulatedConnection {
   readonly #fabric: Fabric
   readonly #hosts: [Host, Host]
   readonly #open: Set<Host>
   readonly streams = new Set<Stream>()
-  /** Round trip, as it was measured when the line was new. */
+  /** Round-trip time, sampled when the connection opened. */
   readonly latencyMs: number
   #parked: Lane[] = []
   #givingUp: (() => void)[] | undefined
@@ -234,7 +235,7 @@ export class Line {
     this.latencyMs = 2 * fabric.delayMs(from.machine, to.machine)
   }
 
-  /** False once one end has given it up. */
+  /** False once either end has closed the connection. */
   get isWhole(): boolean {
     return this.#open.size === 2
   }
@@ -264,7 +265,7 @@ export class Line {
     this.#travel(lane, this.#queuedMs(from.machine, sizeBytes))
   }
 
-  /** Segments leave at the pace of the uplink, one after the other, whichever line and stream they are of. */
+  /** Time until a segment has left the uplink, whose bandwidth all connections and streams of a machine share. */
   #queuedMs({ uplink }: Machine, sizeBytes: number): number {
     if (!uplink || sizeBytes === 0) return 0
     const { nowMs } = this.#fabric.time
@@ -272,7 +273,7 @@ export class Line {
     return uplink.freeAtMs - nowMs
   }
 
-  /** Sends outside of any lane: it may overtake. */
+  /** Sends a control message on a lane of its own, so that it may overtake data. */
   signal(to: Host, deliver: () => void): void {
     this.send(this.lane(to), 0, deliver)
   }
@@ -296,12 +297,12 @@ export class Line {
   }
 
   #arrive(lane: Lane): void {
-    // A cut does not stop what had passed it; a machine that fell asleep takes nothing in.
+    // A cut does not affect segments that are already in transit, but a sleeping machine receives nothing.
     if (lane.to.clock.asleep) this.#parked.push(lane)
     else if (this.#open.has(lane.to)) lane.queue.shift()?.()
   }
 
-  // Sending to an end that no longer knows the line: its machine says so, if it is on.
+  // Simulates the TCP reset with which a reachable machine answers data for a connection that it has closed.
   #reset(gone: Host): void {
     const from = this.other(gone)
     const isTold = this.#fabric.reaches(from.machine, gone.machine) && this.#fabric.reaches(gone.machine, from.machine)
@@ -319,7 +320,7 @@ export class Line {
     const parked = this.#parked
     this.#parked = []
     for (const lane of parked) this.#travel(lane, this.#fabric.random.unit() * resendMs * 5)
-    // A machine that was away is told by the others that they have given up.
+    // When the link is restored, a half-open connection is reset.
     if (!isCut && !this.isWhole) for (const host of this.#open) this.#reset(this.other(host))
   }
 
@@ -330,14 +331,14 @@ export class Line {
     })
   }
 
-  /** One end is gone at once. The other hears of it, or finds out in its own time. */
+  /** Closes one end immediately. The other closes when the notification arrives, or else after a timeout. */
   endAt(host: Host, { isTold }: { isTold: boolean }): void {
     const other = this.other(host)
     this.#open.delete(host)
     this.#fabric.forget(this, host)
     if (!this.#open.has(other)) return
-    const isHeard = isTold && this.#fabric.reaches(host.machine, other.machine)
-    const delayMs = isHeard
+    const isNotified = isTold && this.#fabric.reaches(host.machine, other.machine)
+    const delayMs = isNotified
       ? this.#fabric.delayMs(host.machine, other.machine)
       : giveUpMs + this.#fabric.random.unit() * giveUpSpreadMs
     other.clock.timer(delayMs, () => this.#close(other))
@@ -346,14 +347,14 @@ export class Line {
   #close(host: Host): void {
     if (!this.#open.delete(host)) return
     this.#fabric.forget(this, host)
-    for (const stream of this.streams) stream.lineClosed(host)
+    for (const stream of this.streams) stream.connectionClosed(host)
     host.closed(this)
   }
 }
 
-/** What both ends of a stream share with the fabric; the ends are channels of network.ts. */
+/** A stream as the fabric sees it. channel.ts implements it and its two ends. */
 export interface Stream {
   readonly protocol: string
-  readonly line: Line
-  lineClosed(host: Host): void
+  readonly line: SimulatedConnection
+  connectionClosed(host: Host): void
 }

@@ -1,14 +1,14 @@
-// What happens to a cluster while clients work: crashes, sleep, partitions, disks and clocks gone wrong, and members that
-// come and go. Which, to whom and for how long comes from the seed. Trouble ends by itself, or at the latest when all is
-// healed; only the forgotten stay away.
+// Injects faults into a cluster while clients work: crashes, sleep, partitions, disk faults, clock skew, and members
+// that join and leave. The seed determines the kind, the target and the duration. An outage ends after its duration, or
+// at the latest with `heal`; only members that have left or were forgotten stay away.
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Cluster, SimulatedPeer } from './cluster.ts'
-import { type History, type OperationBase, seconds } from './history.ts'
+import { type OperationBase, type RunHistory, seconds } from './history.ts'
 import { pick } from './random.ts'
 
-/** What trouble asks of a program itself; all else happens to its machine. */
+/** The operations that fault injection needs from a program. All other faults act on its machine. */
 export interface Leaving extends AsyncDisposable {
   /** Hands its data off and leaves the cluster. */
   leave(): Promise<void>
@@ -17,56 +17,56 @@ export interface Leaving extends AsyncDisposable {
 }
 type Inflict<P extends Leaving> = (peer: SimulatedPeer<P>) => void
 
-/** By then members that started again know each other. */
+/** Delay before a member is forgotten again. By then, restarted members have found each other. */
 const forgetAgainMs = 15_000
 
 export interface FaultsDeps<P extends Leaving> {
   cluster: Cluster<P>
-  history: Pick<History<OperationBase>, 'event'>
+  history: Pick<RunHistory<OperationBase>, 'event'>
   random: Random
-  /** Operations at a peer that is gone end without an answer. */
+  /** `abandon` gives up the pending operations of a peer that has stopped or crashed. */
   clients: { abandon(peer: SimulatedPeer<P>): void }
 }
 
 /**
- * `still` leaves the ring alone; `all` has members that join, leave and are forgotten, and disks that are lost, as well;
- * `churn` has members that come and go, again and again, and little else.
+ * The mix of faults. `still` never changes the ring. `all` adds joins, leaves, forgotten members and lost disks.
+ * `churn` has frequent joins and leaves, and otherwise only crashes.
  */
-export type Trouble = 'still' | 'all' | 'churn'
+export type FaultMix = 'still' | 'all' | 'churn'
 
 export interface FaultsOptions<P extends Leaving> {
-  trouble: Trouble
-  /** What else may happen to somebody, each as often as any other trouble. */
+  trouble: FaultMix
+  /** Additional faults, each as likely as a built-in one. */
   more?: Inflict<P>[]
-  /** Disks and machines that may be lost. */
+  /** The maximum number of disks and machines that a run may lose. */
   lossesMost?: number
 }
 
-/** A disk is done with one write, and in the middle of the next, within this. */
+/** Within this time, a disk finishes one write and is in the middle of the next. */
 const writesMs = 6
 const peersMost = 9
-/** Of three copies two may be lost. */
+/** The default limit on lost disks and machines. Data with three copies survives two losses. */
 const lossesMost = 2
 const dayMs = 86_400_000
 
 export class Faults<P extends Leaving> {
   readonly #cluster: Cluster<P>
-  readonly #history: Pick<History<OperationBase>, 'event'>
+  readonly #history: Pick<RunHistory<OperationBase>, 'event'>
   readonly #random: Random
   readonly #clients: FaultsDeps<P>['clients']
   readonly #kinds: Inflict<P>[]
   readonly #rejoinShare: number
   readonly #lossesMost: number
-  /** Peers whose disk was lost, or that were forgotten: what only they had may be gone. */
+  /** Names of peers that lost their disk or were forgotten. Data that only they stored may be lost. */
   readonly wiped = new Set<string>()
   /** Peers that will not be started again. */
   readonly gone = new Set<SimulatedPeer<P>>()
   /** Machines that are lost, and to be forgotten. */
   readonly #lost = new Set<SimulatedPeer<P>>()
-  /** Members that are still to be forgotten, and those that have left and are still to come back. */
-  #toCome = 0
+  /** The number of scheduled membership changes: members that are yet to be forgotten or to rejoin. */
+  #pendingChanges = 0
   #healings = 0
-  /** Peers that hand their data off. One that is interrupted is a member again when it starts. */
+  /** Peers that are handing their data off. If a restart interrupts that, the peer is an ordinary member again. */
   readonly leaving = new Set<SimulatedPeer<P>>()
   leavesBegun = 0
 
@@ -93,7 +93,7 @@ export class Faults<P extends Leaving> {
       () => this.#join(),
       () => this.#join(),
       (peer) => this.#leave(peer),
-      (peer) => this.#forget(peer),
+      (peer) => this.#loseMachine(peer),
       (peer) => this.#wipe(peer),
     ]
     const churn: Inflict<P>[] = [
@@ -107,34 +107,34 @@ export class Faults<P extends Leaving> {
     this.#rejoinShare = trouble === 'churn' ? 0.9 : 0.5
   }
 
-  /** True when every member's program is up and nobody leaves, is to be forgotten or to come back: the ring stays as it is. */
+  /** True if every member is running and no leave, forget or rejoin is pending, so that the ring is stable. */
   get isIdle(): boolean {
     return this.leaving.size === 0 && this.areAllUp
   }
 
-  /** The same, whoever is still about to leave. */
+  /** Like `isIdle`, but ignores members that are still leaving. */
   get areAllUp(): boolean {
-    return this.#toCome === 0 && this.#members().every(({ run }) => run?.program !== undefined)
+    return this.#pendingChanges === 0 && this.#members().every(({ run }) => run?.program !== undefined)
   }
 
-  /** Does one thing to somebody. */
+  /** Injects one random fault on a random peer that is awake. */
   strike(): void {
     const running = this.#cluster.running().filter((peer) => !peer.run!.clock.asleep && !this.#lost.has(peer))
     if (running.length > 0) pick(this.#random, this.#kinds)(pick(this.#random, running))
   }
 
-  /** Ends all trouble, and starts everybody who is still a member. */
+  /** Ends partitions, sleep and disk faults, and starts every remaining member. */
   heal(): void {
     this.#history.event('all is healed')
     this.#healings++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
-    // Whoever was told to forget a machine may have lost its disk before it told anybody else: `members` still shows it, and
-    // people forget it once more.
-    for (const lost of this.#lost) this.#haveForgotten(lost, forgetAgainMs)
+    // The member that forgot a lost machine may have lost its own disk before the change spread. `members` then still
+    // lists the machine, and a user would forget it again.
+    for (const lost of this.#lost) this.#scheduleForget(lost, forgetAgainMs)
   }
 
-  /** Power fails while the disk writes, at any moment of its next few writes, unless all is healed before. */
+  /** Cuts the power at a random moment during the store's next few writes, unless `heal` is called first. */
   cutPowerInWrite(peer: SimulatedPeer<P>): void {
     const { run } = peer
     if (!run) return
@@ -236,7 +236,8 @@ export class Faults<P extends Leaving> {
     this.#history.event(`${peer.name} leaves`)
     this.leaving.add(peer)
     this.leavesBegun++
-    // Such as with a full disk. It stays `leaving` until it has left, or is started again.
+    // Leaving can fail, for example on a full disk, and is retried. The peer stays in `leaving` until it has left or
+    // restarts.
     const leave = async (): Promise<void> => {
       try {
         return await program.leave()
@@ -252,16 +253,16 @@ export class Faults<P extends Leaving> {
       this.#history.event(`${peer.name} has left`)
       this.leaving.delete(peer)
       this.gone.add(peer)
-      this.#toCome++
+      this.#pendingChanges++
       await this.#cluster.stop(peer)
       this.#clients.abandon(peer)
       if (this.#random.unit() < this.#rejoinShare) this.#later(this.#between(500, 10_000), () => this.#rejoin(peer))
       else {
-        this.#toCome--
-        // A new disk does not know how often its member has claimed what: what it says is old news to the others if it leaves
-        // before it has heard from them. They see it as dead, and people forget it.
+        this.#pendingChanges--
+        // A wiped member has lost the counter of its claims. If it leaves before it learns the counter from the others,
+        // they ignore its claim as outdated. They then see it as dead, and a user would forget it.
         if (this.wiped.has(peer.name)) this.#lost.add(peer)
-        if (this.#lost.has(peer)) this.#haveForgotten(peer, forgetAgainMs)
+        if (this.#lost.has(peer)) this.#scheduleForget(peer, forgetAgainMs)
       }
     }
     void done().catch((error: unknown) => {
@@ -271,14 +272,14 @@ export class Faults<P extends Leaving> {
   }
 
   #rejoin(peer: SimulatedPeer<P>): void {
-    this.#toCome--
+    this.#pendingChanges--
     if (!this.gone.delete(peer)) return
     this.#history.event(`${peer.name} comes back to the cluster`)
     this.start(peer)
   }
 
-  /** A machine is lost, and another member is told so. */
-  #forget(peer: SimulatedPeer<P>): void {
+  /** Destroys a machine, and has another member forget it later. */
+  #loseMachine(peer: SimulatedPeer<P>): void {
     if (!this.mayLose(peer) || this.leaving.has(peer)) return
     if (this.#members().length - this.leaving.size <= 3) return
     this.#history.event(`${peer.name} is lost`)
@@ -287,7 +288,7 @@ export class Faults<P extends Leaving> {
     this.gone.add(peer)
     this.wiped.add(peer.name)
     this.#lost.add(peer)
-    this.#haveForgotten(peer, this.#between(2_000, 15_000))
+    this.#scheduleForget(peer, this.#between(2_000, 15_000))
   }
 
   /** Two members are cut off and forgotten by the others, but keep serving clients for a while before they are lost. */
@@ -307,18 +308,18 @@ export class Faults<P extends Leaving> {
       this.gone.add(peer)
       this.wiped.add(peer.name)
       this.#lost.add(peer)
-      this.#haveForgotten(peer, this.#between(500, 5_000))
-      this.#toCome++
+      this.#scheduleForget(peer, this.#between(500, 5_000))
+      this.#pendingChanges++
       this.#later(this.#between(15_000, 40_000), () => {
-        this.#toCome--
+        this.#pendingChanges--
         this.#cluster.crash(peer, { power: true })
         this.#clients.abandon(peer)
       })
     }
   }
 
-  #haveForgotten(lost: SimulatedPeer<P>, delayMs: number): void {
-    this.#toCome++
+  #scheduleForget(lost: SimulatedPeer<P>, delayMs: number): void {
+    this.#pendingChanges++
     this.#later(delayMs, () => this.#tellToForget(lost))
   }
 
@@ -327,14 +328,17 @@ export class Faults<P extends Leaving> {
     if (!teller) return void this.#later(1_000, () => this.#tellToForget(lost))
     this.#history.event(`${teller.name} forgets ${lost.name}`)
     const told = teller.run!.program!.forget(lost.peer)
-    const settled = () => void this.#toCome--
+    const settled = () => void this.#pendingChanges--
     void told.then(settled, (error) => {
       if (codeOf(error) === 'MEMBER_UNKNOWN') settled()
       else this.#later(1_000, () => this.#tellToForget(lost))
     })
   }
 
-  /** Where fewer than three members keep anything, what is on the disk of the last one is promised. */
+  /**
+   * True if the run may lose this peer's disk. The last intact member with capacity is always spared, since the
+   * guarantees depend on its disk when fewer than three members store data.
+   */
   mayLose(peer: SimulatedPeer<P>): boolean {
     const keeps = (other: SimulatedPeer<P>) =>
       other.capacity > 0 && !this.gone.has(other) && !this.wiped.has(other.name)
@@ -356,7 +360,7 @@ export class Faults<P extends Leaving> {
     this.#later(awayMs, () => this.start(peer))
   }
 
-  /** Starts a machine that is off, if it is still a member's. */
+  /** Starts a stopped peer, unless it has left or was forgotten. */
   start(peer: SimulatedPeer<P>): void {
     if (peer.run || this.gone.has(peer)) return
     this.leaving.delete(peer)
@@ -376,7 +380,7 @@ export class Faults<P extends Leaving> {
     this.#cluster.time.schedule(delayMs, act)
   }
 
-  /** More often near the lower end. */
+  /** A random duration in the range, biased towards the lower end. */
   #between(leastMs: number, mostMs: number): number {
     return leastMs + this.#random.unit() ** 2 * (mostMs - leastMs)
   }

@@ -1,9 +1,9 @@
-// What happened in a simulated run: what clients asked for and were told, and what was done to the cluster. Each simulation
-// adds what its operations are; checkers judge from it, and people read it when a run has failed.
+// The record of a simulated run: the clients' operations with their outcomes, and the injected faults. Each simulation
+// defines its own operations. Checkers evaluate the history, and it is printed when a run fails.
 
 /**
- * `failed`: it certainly did nothing. `unknown`: it may have been carried out, or may yet be, since its answer was lost, its
- * peer crashed, or too few answered.
+ * `failed`: the operation certainly had no effect. `unknown`: it may have taken effect, or may still do so, because its
+ * response was lost, its peer crashed, or too few peers responded.
  */
 export type Outcome = 'pending' | 'done' | 'failed' | 'unknown'
 
@@ -19,17 +19,17 @@ export interface OperationBase {
   error: string | undefined
 }
 
-/** A promise that was broken. */
+/** A violated guarantee. */
 export interface Finding {
   checker: string
   sentence: string
-  /** The record or the content whose history tells more. */
+  /** The affected record or content. A failure report includes the operations on it. */
   key?: string
 }
 
-export class History<O extends OperationBase> {
+export class RunHistory<O extends OperationBase> {
   readonly operations: O[] = []
-  /** What was done to the cluster. */
+  /** Injected faults and other changes to the cluster. */
   readonly events: { atMs: number; sentence: string }[] = []
   readonly #nowMs: () => number
 
@@ -45,7 +45,7 @@ export class History<O extends OperationBase> {
     this.events.push({ atMs: this.#nowMs(), sentence })
   }
 
-  /** What every operation begins with. */
+  /** The initial fields of a new operation. */
   protected begun(): Omit<OperationBase, 'peer'> {
     return {
       id: this.operations.length,
@@ -57,19 +57,24 @@ export class History<O extends OperationBase> {
   }
 }
 
-/** What a person needs to see of a run that failed: the findings, and between the faults the lines that concern them. */
-export function storyOf(
+/**
+ * Formats a failed run: the findings, then a timeline that merges the faults with the relevant operations in `lines`.
+ */
+export function failureReportOf(
   findings: readonly Finding[],
-  events: History<OperationBase>['events'],
+  events: RunHistory<OperationBase>['events'],
   lines: readonly { atMs: number; line: string }[],
 ): string[] {
-  const told = [...events.map(({ atMs, sentence }) => ({ atMs, line: `      ${seconds(atMs)} ${sentence}` })), ...lines]
-  told.sort((a, b) => a.atMs - b.atMs)
+  const timeline = [
+    ...events.map(({ atMs, sentence }) => ({ atMs, line: `      ${seconds(atMs)} ${sentence}` })),
+    ...lines,
+  ]
+  timeline.sort((a, b) => a.atMs - b.atMs)
   const most = 20
   return [
     ...findings.slice(0, most).map(({ checker, sentence }) => `${checker}: ${sentence}`),
     ...(findings.length > most ? [`and ${findings.length - most} more`] : []),
-    ...told.map(({ line }) => line),
+    ...timeline.map(({ line }) => line),
   ]
 }
 

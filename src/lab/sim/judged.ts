@@ -1,11 +1,12 @@
-// How many cases each checker judged. A checker that finds nothing proves something only if this is more than zero.
+// Collects a simulation's findings (violated guarantees), and counts the cases that each checker has evaluated. The
+// absence of findings means something only if that count is above zero.
 import type { Finding } from './history.ts'
 
 export class Judged {
   readonly counts: Record<string, number> = {}
   readonly findings: Finding[] = []
 
-  /** Judges one case, and returns `holds`. The same finding is listed once. */
+  /** Counts one case, and records a finding unless `holds` is true or it is a duplicate. Returns `holds`. */
   check(checker: string, holds: boolean, what: string | (() => string), key?: string): boolean {
     this.add(checker)
     if (holds) return true
@@ -15,12 +16,12 @@ export class Judged {
     return false
   }
 
-  /** Adding 0 lists a checker that may turn out to have no cases. */
+  /** Counts cases for a checker. Adding 0 makes it appear in the report even if it gets no cases. */
   add(checker: string, cases = 1): void {
     this.counts[checker] = (this.counts[checker] ?? 0) + cases
   }
 
-  /** Lists a checker, and returns a function that judges one of its cases by what is wrong with it, if anything. */
+  /** Registers a checker. Call the returned function for each case, with the violation or a falsy value. */
   checker(name: string): (fault: string | false | undefined, key?: string) => void {
     this.add(name, 0)
     return (fault, key) => void this.check(name, !fault, `${fault}`, key)

@@ -1,17 +1,17 @@
-// The twin of the Network port: what one run of a program sees of the fabric. It dials, opens streams and serves protocols
-// as the real one does, errors and deadlines included, without keys: who a peer is comes from the address book of the
-// simulation. A host that was stopped never answers its own program again, as a dead process would not.
+// The simulated `Network` port for one run of a program. It dials, opens streams and serves protocols over the fabric,
+// with the errors and deadlines of the real port. It uses no keys, since the simulation knows each host's identity.
+// After a kill, new dials and opens never return, because a dead process would not continue.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import type { KeptSecrets } from '../../peer/node/stored-secrets.ts'
+import type { StoredSecrets } from '../../peer/node/stored-secrets.ts'
 import { SimulatedStream } from './channel.ts'
 import type { PeerClock } from './clock.ts'
 import { SimError } from './errors.ts'
-import type { Fabric, Host, Line, Machine, Stream } from './fabric.ts'
+import type { Fabric, Host, Machine, SimulatedConnection, Stream } from './fabric.ts'
 
 type PeerListener = (event: { peer: PeerId; connected: boolean }) => void
 
@@ -20,8 +20,8 @@ interface Handler {
   handle: (channel: Channel) => Promise<void>
 }
 
-interface Peered {
-  line: Line
+interface OpenConnection {
+  line: SimulatedConnection
   direction: 'in' | 'out'
 }
 
@@ -29,32 +29,32 @@ export interface SimulatedNetworkDeps {
   fabric: Fabric
   machine: Machine
   clock: PeerClock
-  /** Addresses at which peers were met: kept by the machine, as the real peer store is. */
+  /** Known addresses of peers. They survive restarts, as in the real peer store. */
   book: Map<PeerId, string[]>
 }
 
 export class SimulatedNetwork implements Network, Host {
   readonly self: PeerId
   readonly cluster: string
-  readonly secrets: KeptSecrets | undefined
+  readonly secrets: StoredSecrets | undefined
   readonly machine: Machine
   readonly clock: PeerClock
   readonly #fabric: Fabric
   readonly #book: Map<PeerId, string[]>
   readonly #handlers = new Map<string, Handler>()
-  /** What others see of them: always the same list. */
+  /** The protocols of `#handlers`. Modified in place, since other hosts keep a reference to this array. */
   readonly #protocols: string[] = []
   readonly #listeners = new Set<PeerListener>()
-  /** Open lines by peer, oldest first. */
-  readonly #lines = new Map<PeerId, Peered[]>()
-  /** What that looks like; undefined when it has changed. */
+  /** Open connections by peer, oldest first. */
+  readonly #connections = new Map<PeerId, OpenConnection[]>()
+  /** The cached result of `connected`; undefined after a change. */
   #connected: Connected[] | undefined
-  readonly #dials = new Map<string, Promise<Line>>()
+  readonly #dials = new Map<string, Promise<SimulatedConnection>>()
   #state: 'on' | 'closed' | 'dead' = 'on'
 
   constructor(
     deps: SimulatedNetworkDeps,
-    { self, cluster, secrets }: { self: PeerId; cluster: string; secrets?: KeptSecrets | undefined },
+    { self, cluster, secrets }: { self: PeerId; cluster: string; secrets?: StoredSecrets | undefined },
   ) {
     this.#fabric = deps.fabric
     this.#book = deps.book
@@ -71,7 +71,7 @@ export class SimulatedNetwork implements Network, Host {
   }
 
   connected(): Connected[] {
-    this.#connected ??= [...this.#lines].map(([peer, [first]]) => {
+    this.#connected ??= [...this.#connections].map(([peer, [first]]) => {
       const other = first!.line.other(this)
       return {
         peer,
@@ -87,7 +87,7 @@ export class SimulatedNetwork implements Network, Host {
   }
 
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
-    if (typeof target !== 'string') return (await this.#lineTo(target, options)).other(this).self
+    if (typeof target !== 'string') return (await this.#connectionTo(target, options)).other(this).self
     const [address = '', peer] = target.split('/p2p/')
     const known = peer === undefined ? undefined : (peer as PeerId)
     return (await this.#dial(address, known, options)).other(this).self
@@ -95,12 +95,12 @@ export class SimulatedNetwork implements Network, Host {
 
   async open(peer: PeerId | PeerInfo, protocols: string[], options: Abortable = {}): Promise<Channel> {
     const info = typeof peer === 'string' ? { peer, addresses: [] } : peer
-    const line = await this.#lineTo(info, options)
+    const line = await this.#connectionTo(info, options)
     try {
       return await this.#openOn(line, protocols, options)
     } catch (error) {
       if (options.signal?.aborted || line.isOpenAt(this)) throw error
-      return await this.#openOn(await this.#lineTo(info, options), protocols, options)
+      return await this.#openOn(await this.#connectionTo(info, options), protocols, options)
     }
   }
 
@@ -117,7 +117,7 @@ export class SimulatedNetwork implements Network, Host {
     }
   }
 
-  /** Every line here is a direct one. */
+  /** Never calls back, since all simulated connections are direct from the start. */
   onDirect(): () => void {
     return () => {}
   }
@@ -127,14 +127,14 @@ export class SimulatedNetwork implements Network, Host {
     return () => this.#listeners.delete(listen)
   }
 
-  /** A clean stop: lines close, and whoever still uses the port is told so. */
+  /** A clean stop: closes all connections, and makes later dials fail. */
   close(): void {
     if (this.#state !== 'on') return
     this.#state = 'closed'
     this.disconnect({ isTold: true })
   }
 
-  /** The program dies. With `isTold` its machine lives on and resets the lines; without, it has lost its power. */
+  /** Kills the program. With `isTold`, its machine stays on and resets the connections; otherwise it has lost power. */
   kill({ isTold }: { isTold: boolean }): void {
     if (this.#state === 'dead') return
     this.#state = 'dead'
@@ -142,34 +142,34 @@ export class SimulatedNetwork implements Network, Host {
     this.disconnect({ isTold })
   }
 
-  /** Drops every line, and is no longer the host of its machine. */
+  /** Closes all connections, and detaches this host from its machine. */
   disconnect({ isTold }: { isTold: boolean }): void {
     if (this.machine.host === this) this.machine.host = undefined
     this.#fabric.leave(this, { isTold })
-    for (const peered of [...this.#lines.values()].flat()) {
-      for (const stream of peered.line.streams) stream.lineClosed(this)
+    for (const peered of [...this.#connections.values()].flat()) {
+      for (const stream of peered.line.streams) stream.connectionClosed(this)
       this.closed(peered.line)
     }
   }
 
-  // --- What the fabric calls.
+  // --- Callbacks for the fabric.
 
-  opened(line: Line, direction: 'in' | 'out'): void {
+  opened(line: SimulatedConnection, direction: 'in' | 'out'): void {
     const other = line.other(this)
-    const lines = this.#lines.get(other.self) ?? []
+    const connections = this.#connections.get(other.self) ?? []
     this.#connected = undefined
-    lines.push({ line, direction })
-    this.#lines.set(other.self, lines)
+    connections.push({ line, direction })
+    this.#connections.set(other.self, connections)
     this.#book.set(other.self, [other.machine.address])
-    if (lines.length === 1) this.#tell({ peer: other.self, connected: true })
+    if (connections.length === 1) this.#emit({ peer: other.self, connected: true })
   }
 
-  closed(line: Line): void {
+  closed(line: SimulatedConnection): void {
     const peer = line.other(this).self
     this.#connected = undefined
-    const left = (this.#lines.get(peer) ?? []).filter((peered) => peered.line !== line)
-    if (left.length > 0) this.#lines.set(peer, left)
-    else if (this.#lines.delete(peer)) this.#tell({ peer, connected: false })
+    const left = (this.#connections.get(peer) ?? []).filter((peered) => peered.line !== line)
+    if (left.length > 0) this.#connections.set(peer, left)
+    else if (this.#connections.delete(peer)) this.#emit({ peer, connected: false })
   }
 
   accepts(protocol: string): boolean {
@@ -190,17 +190,17 @@ export class SimulatedNetwork implements Network, Host {
     })
   }
 
-  #tell(event: { peer: PeerId; connected: boolean }): void {
+  #emit(event: { peer: PeerId; connected: boolean }): void {
     for (const listen of [...this.#listeners]) listen(event)
   }
 
   // --- Dialing and opening.
 
-  async #lineTo({ peer, addresses }: PeerInfo, options: Abortable): Promise<Line> {
+  async #connectionTo({ peer, addresses }: PeerInfo, options: Abortable): Promise<SimulatedConnection> {
     options.signal?.throwIfAborted()
-    await this.#whileOn()
+    await this.#requireRunning()
     if (peer === this.self) throw new SimError('DIAL_FAILED', `${peer} is this peer itself`)
-    const open = this.#lines.get(peer)?.[0]
+    const open = this.#connections.get(peer)?.[0]
     if (open) return open.line
     const tried = [...new Set([...addresses.map(withoutPeerId), ...(this.#book.get(peer) ?? [])])]
     let failure: unknown = new SimError('DIAL_FAILED', `no address of ${peer} is known`, { retryable: true })
@@ -215,13 +215,13 @@ export class SimulatedNetwork implements Network, Host {
     throw failure
   }
 
-  /** Dials of one address are joined. */
-  async #dial(address: string, peer: PeerId | undefined, { signal }: Abortable): Promise<Line> {
-    await this.#whileOn()
+  /** Concurrent dials of one address share one attempt. */
+  async #dial(address: string, peer: PeerId | undefined, { signal }: Abortable): Promise<SimulatedConnection> {
+    await this.#requireRunning()
     const key = `${address} ${peer ?? ''}`
     let dial = this.#dials.get(key)
     if (!dial) {
-      dial = new Promise<Line>((resolve, reject) =>
+      dial = new Promise<SimulatedConnection>((resolve, reject) =>
         this.#fabric.dial(this, address, peer, (line, why) => {
           if (line) resolve(line)
           else reject(new SimError('DIAL_FAILED', `cannot connect to ${peer ?? address}: ${why}`, { retryable: true }))
@@ -234,7 +234,7 @@ export class SimulatedNetwork implements Network, Host {
     return await abortable(dial, signal)
   }
 
-  async #openOn(line: Line, protocols: string[], options: Abortable): Promise<Channel> {
+  async #openOn(line: SimulatedConnection, protocols: string[], options: Abortable): Promise<Channel> {
     const peer = line.other(this).self
     const what = `opening a stream to ${peer}`
     const opening = SimulatedStream.open(line, this, protocols)
@@ -242,7 +242,7 @@ export class SimulatedNetwork implements Network, Host {
       const stream = await withDeadline(this.clock, times.dialMs, what, () => opening, options)
       if (stream) return stream.endOf(this)
     } catch (error) {
-      // One that opens after all is nobody's, and would count against the limit of its line.
+      // Abort the stream if it opens late. It would otherwise count against the connection's stream limit.
       void opening.then(
         (stream) => stream?.endOf(this).abort(new Error('nobody waits for this stream')),
         () => {},
@@ -253,7 +253,7 @@ export class SimulatedNetwork implements Network, Host {
     throw new SimError('PROTOCOL_UNSUPPORTED', `${peer} does not speak ${protocols.join(' or ')}`)
   }
 
-  #whileOn(): Promise<void> {
+  #requireRunning(): Promise<void> {
     if (this.#state === 'on') return Promise.resolve()
     if (this.#state === 'dead') return new Promise(() => {})
     return Promise.reject(new SimError('DIAL_FAILED', 'this peer has stopped'))

@@ -1,6 +1,6 @@
-// The twins of signatures and of admission: keyed hashes instead of Ed25519 and HMAC, so that a simulation of a thousand
-// peers costs little. They hold as long as nobody in the simulation reads this file: a peer cannot make another's signature
-// through the port, and a byte changed on the way is noticed.
+// Simulated signatures and admission proofs. Plain hashes replace Ed25519 and HMAC, so that simulating a thousand peers
+// is cheap. They are not secure, but suffice here: a peer cannot forge another's signature through its port, and any
+// modified byte is detected.
 import { sha256 } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Admission, Signer } from '../../core/ports.ts'
@@ -18,7 +18,7 @@ export function simulatedSigner(self: PeerId): Signer {
   }
 }
 
-/** `secret` stands for the cluster's; undefined for a hub, which only relays. */
+/** `secret` stands for the cluster secret. It is undefined for a hub, which only relays. */
 export function simulatedAdmission(self: PeerId, secret: string | undefined): Admission {
   return {
     proof: () => (secret === undefined ? undefined : proofOf(self, secret)),
@@ -26,7 +26,7 @@ export function simulatedAdmission(self: PeerId, secret: string | undefined): Ad
   }
 }
 
-/** Only the port of the recipient opens an envelope, and its bytes do not show the plaintext. */
+/** Simulates encryption to one peer. Only the recipient's port opens the result, which does not show the plaintext. */
 export function simulatedEnvelopes(self: PeerId): Envelopes {
   const keyOf = (peer: PeerId, context: Uint8Array): FolderKey => new FolderKey(signatureOf(peer, context))
   return {

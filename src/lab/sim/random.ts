@@ -1,7 +1,7 @@
-// How a simulation draws from its seed. The generator itself is in src/base/random.ts.
+// Helpers for seeded random choices in simulations. The generator itself is in src/base/random.ts.
 import { type Random, seededRandom } from '../../base/random.ts'
 
-/** A generator of its own, from a draw of another: what one consumer draws does not shift what others get. */
+/** Derives an independent generator, so that one consumer's draws do not change the numbers that others get. */
 export function fork(random: Random): Random {
   return seededRandom(Math.floor(random.unit() * 2 ** 32))
 }

@@ -1,6 +1,6 @@
-// One seed, one run: a cluster starts, clients work while faults strike, all is healed, the cluster comes to rest, and
-// checkers look for broken promises. What clients do and what must hold is the business of a model. A run depends on nothing
-// but its options; two runs of the same give the same digest.
+// Runs one seed: a cluster starts, clients work while faults are injected, the faults end, the cluster settles, and
+// checkers look for violations. A `Model` defines the workload and the guarantees. Runs are deterministic: the same
+// options give the same digest.
 
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { lineLog, silentLog } from '../../base/log.ts'
@@ -8,16 +8,16 @@ import { type Random, seededRandom } from '../../base/random.ts'
 import type { Clients } from './clients.ts'
 import { Cluster, type ClusterOptions, type SimulatedPeer, type StartProgram } from './cluster.ts'
 import type { Faults, Leaving } from './faults.ts'
-import { type Finding, type History, type OperationBase, seconds } from './history.ts'
+import { type Finding, type OperationBase, type RunHistory, seconds } from './history.ts'
 import { Judged } from './judged.ts'
 import { fork } from './random.ts'
 
 export interface RunOptions {
   seed: number
   peers: number
-  /** Operations that clients begin. */
+  /** The number of operations that clients start. */
   steps: number
-  /** Keeps what the programs log, for a run that is looked at. */
+  /** Keeps the programs' logs, for debugging a run. */
   isVerbose?: boolean
 }
 
@@ -27,14 +27,13 @@ export interface RunResult<H> {
   /** Cases judged, by checker. */
   judged: Record<string, number>
   history: H
-  /** Equal for equal runs. */
+  /** A hash of all fired events, for checking that runs are deterministic. */
   digest: string
   events: number
   simulatedMs: number
   log: string[]
 }
 
-/** What a model is made of. */
 export interface ModelDeps<P extends AsyncDisposable, H> {
   cluster: Cluster<P>
   history: H
@@ -43,7 +42,7 @@ export interface ModelDeps<P extends AsyncDisposable, H> {
 
 const startLimitMs = 20 * 60_000
 
-/** Clients, faults and promises of one simulation. */
+/** The clients, faults and checks of one simulation. */
 export abstract class Model<P extends Leaving, O extends OperationBase = OperationBase> {
   protected readonly cluster: Cluster<P>
   readonly random: Random
@@ -59,27 +58,27 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     this.random = random
   }
 
-  /** What a program thinks of the cluster: the same everywhere once it has come to rest. */
+  /** A fingerprint of a program's view of the cluster. It is equal on all members once the cluster has settled. */
   abstract viewOf(program: P): string
 
-  /** Runs when all are up, before the first operation and the first fault. */
+  /** Runs once all peers have started, before the first operation and the first fault. */
   async prepare(): Promise<void> {}
 
   /** Clients begin operations while faults strike. */
   async work(steps: number): Promise<void> {
-    this.look()
+    this.observe()
     for (let step = 0; step < steps; step++) {
       this.clients.step()
       if (this.random.unit() * this.faultEverySteps < 1) this.faults.strike()
       await this.cluster.time.run(-Math.log(1 - this.random.unit()) * this.stepMs)
-      this.look()
+      this.observe()
     }
   }
 
-  /** Watches what cannot be told from the end. Called when all are up and after every step. */
-  abstract look(): void
+  /** Observes state that cannot be reconstructed at the end. Called before the first step and after every step. */
+  abstract observe(): void
 
-  /** Waits until the cluster has come to rest after all was healed, and judges. */
+  /** Called after the faults have ended. Waits until the cluster has settled, and runs the checks. */
   abstract judge(): Promise<Finding[]>
 
   abstract findingOf(hanging: O): Finding
@@ -89,7 +88,7 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     return this.cluster.running().filter((peer) => !this.faults.gone.has(peer))
   }
 
-  /** A machine may crash or leave meanwhile, and then never answers. */
+  /** Runs `work` on all members, for at most `limitMs`: a machine that crashes or leaves meanwhile never responds. */
   protected async onAll(
     work: (peer: SimulatedPeer<P>, program: P) => Promise<unknown>,
     limitMs: number,
@@ -105,7 +104,7 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     return new Set(this.members().map(({ run }) => this.viewOf(run!.program!))).size === 1
   }
 
-  /** Who or what is not done at the end. `mayStay`: whoever is leaving need not have left. */
+  /** Findings for peers that did not restart or finish leaving, and for hung calls. `mayStay` allows pending leaves. */
   unfinished({ mayStay = false } = {}): Finding[] {
     const down = this.cluster.peers.filter((peer) => !peer.run?.program && !this.faults.gone.has(peer))
     const leaving = mayStay ? [] : [...this.faults.leaving]
@@ -126,7 +125,7 @@ export interface Simulation<P extends Leaving, H> {
   model: (deps: ModelDeps<P, H>) => Model<P>
 }
 
-export async function runModel<P extends Leaving, H extends History<OperationBase>>(
+export async function runModel<P extends Leaving, H extends RunHistory<OperationBase>>(
   simulation: Simulation<P, H>,
   { seed, peers, steps, isVerbose = false }: RunOptions,
 ): Promise<RunResult<H>> {
@@ -158,8 +157,8 @@ async function startAll<P extends Leaving>(cluster: Cluster<P>, model: Model<P>,
 }
 
 /**
- * The findings of a run, and one for whatever it threw or left rejected unheard, since a real peer would have crashed of
- * that. All machines are off afterwards.
+ * Returns the findings of `run`, plus one for each exception or unhandled rejection, since those would crash a real
+ * peer. Powers off all machines afterwards.
  */
 async function crashesIn<P extends AsyncDisposable>(
   cluster: Cluster<P>,

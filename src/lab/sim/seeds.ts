@@ -1,9 +1,9 @@
-// Many runs, one seed after the other, and what they come to. A run that failed is told with the part of its history that
-// matters and the one command that replays it.
+// Runs a simulation for consecutive seeds, and totals the results. A failed run is reported with the relevant part of
+// its history and the command that replays it.
 import { systemClock } from '../../base/clock.ts'
 import type { Finding } from './history.ts'
 
-/** What every simulation gives of one seed. */
+/** The result of one seed, common to all simulations. */
 export interface Outcome {
   seed: number
   findings: Finding[]
@@ -16,7 +16,7 @@ export interface Outcome {
 
 export interface SeedsOptions<R extends Outcome> {
   run: (seed: number, options: { isVerbose: boolean }) => Promise<R>
-  /** What a person needs to see of a run that failed. */
+  /** Formats the report of a failed run. */
   storyOf: (result: R) => string[]
   /** The command that runs one seed again. */
   replayOf: (seed: number) => string
@@ -24,13 +24,13 @@ export interface SeedsOptions<R extends Outcome> {
   seed: number
   seeds: number
   signal: AbortSignal
-  /** Progress and failures, for people. */
+  /** Prints progress and failures. */
   say: (sentence: string) => void
-  /** Hears of every run. */
+  /** Called after every run. */
   onResult?: (result: R) => void
 }
 
-/** What all runs came to. */
+/** Totals of all runs. */
 export interface SeedsReport {
   seeds: number
   operations: number
@@ -70,7 +70,7 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
     onResult?.(result)
     const nowMs = systemClock.monotonicMs()
     report.seconds = (nowMs - startMs) / 1000
-    if (result.findings.length > 0) tell(report, result, options)
+    if (result.findings.length > 0) reportFailure(report, result, options)
     if (nowMs - saidMs < progressEveryMs) continue
     saidMs = nowMs
     say(`${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
@@ -88,16 +88,16 @@ function count(report: SeedsReport, { history, events, simulatedMs, judged }: Ou
   report.simulatedHours += simulatedMs / 3_600_000
 }
 
-/** Only the first failure is told at length: the next ones are often the same. */
-function tell<R extends Outcome>(
+/** Only the first failure is reported in full, since later ones often have the same cause. */
+function reportFailure<R extends Outcome>(
   report: SeedsReport,
   result: R,
   { storyOf, replayOf, say, seeds }: SeedsOptions<R>,
 ): void {
   const replay = replayOf(result.seed)
   report.failures.push({ seed: result.seed, findings: result.findings, replay })
-  const told = report.failures.length === 1 ? [...storyOf(result), ...(seeds === 1 ? result.log : [])] : headOf(result)
-  for (const line of told) say(line)
+  const lines = report.failures.length === 1 ? [...storyOf(result), ...(seeds === 1 ? result.log : [])] : headOf(result)
+  for (const line of lines) say(line)
   say(`seed ${result.seed} failed; again with: ${replay}`)
 }
 

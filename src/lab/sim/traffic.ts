@@ -1,7 +1,6 @@
-// What membership costs and how fast it notices, by the size of the cluster. Every size is simulated with the real members
-// and nothing else on the wire: all join, many at a time and each
-// through somebody who is there, the cluster comes to rest, which is when nobody passes on news of those who have
-// joined, and bytes are counted; then one machine loses power.
+// Measures the traffic of the membership protocol, and how fast it detects a failure, for each cluster size. Only the
+// real membership code runs. Peers join in waves, each through an existing member. Once gossip about the joins has
+// ended, the cluster is at rest and its traffic is counted. Then one machine loses power.
 import { systemClock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import type { Liveness } from '../../core/member.ts'
@@ -9,12 +8,12 @@ import type { PeerId } from '../../core/peer.ts'
 import { Cluster, type SimulatedPeer, type StartProgram } from './cluster.ts'
 import { pingBytesPerSecond } from './fabric.ts'
 
-/** A program of which only membership matters. */
+/** A program that runs only the membership protocol. */
 export interface MemberProgram extends AsyncDisposable {
   epoch(): string
-  /** News that it still passes on. */
+  /** The number of membership updates that it is still gossiping. */
   newsLeft(): number
-  /** Others that it suspects or thinks dead. */
+  /** The members that it considers suspect or dead. */
   notAlive(): PeerId[]
   livenessOf(peer: PeerId): Liveness | undefined
 }
@@ -24,35 +23,35 @@ export interface TrafficOptions {
   seed: number
   signal: AbortSignal
   say: (sentence: string) => void
-  /** What this process has used, if anybody wants to know what a member costs. */
+  /** Reads this process's CPU time and memory. Needed only to report the cost per member. */
   gauge?: { cpuMs: () => number; memoryBytes: () => number }
 }
 
 export interface TrafficPoint {
   members: number
-  /** Sent by one member on average while the cluster is at rest, headers included; pings of libp2p are counted below. */
+  /** Mean traffic sent by one member while the cluster is at rest, with headers but without `pingBytesPerSecond`. */
   bytesPerSecond: number
   /** Sent by the busiest member. */
   bytesPerSecondMost: number
-  /** Connections of one member on average, and of the one that has most. */
+  /** Connections per member: the mean and the maximum. */
   lines: number
   linesMost: number
-  /** Sent by one member on average to keep them alive. */
+  /** Mean keep-alive traffic of one member. */
   pingBytesPerSecond: number
   /** From the first start until all have one epoch. */
   joinedSeconds: number
   /** From the start of the last member until all know it. */
   lastJoinedSeconds: number
-  /** From the first start until nobody passes on any more who has joined. */
+  /** From the first start until gossip about the joins has ended. */
   restSeconds: number
   /** From the loss of a machine until half of the others, and all of them, think it dead. */
   noticedByHalfSeconds: number
   noticedByAllSeconds: number
-  /** Members thought suspect or dead while all were well. */
+  /** The number of pairs in which one member considered the other suspect or dead while all were healthy. */
   falseAlarms: number
-  /** Of one processor, by one member at rest, its part of the simulated network included: parts of 1. */
+  /** The fraction of a CPU core that one member uses at rest, including its share of the simulated network. */
   corePerMember: number
-  /** Memory of one member, with the same. */
+  /** Memory per member, including its share of the simulated network. */
   bytesPerMember: number
   /** Real time. */
   seconds: number
@@ -66,7 +65,7 @@ const restLimitMs = 20 * 60_000
 const countedMs = 60_000
 const noticeLimitMs = 120_000
 const pollMs = 250
-/** A suspicion lasts longer. */
+/** Shorter than a suspicion lasts, so that polling misses none. */
 const alarmsPollMs = 2_000
 
 type Peer = SimulatedPeer<MemberProgram>
@@ -121,7 +120,7 @@ async function measure(
   }
   const usedBytes = gauge.memoryBytes() - emptyBytes
   const rates = cluster.peers.map(({ machine }, index) => ((machine.sentBytes - before[index]!) / countedMs) * 1000)
-  const lines = cluster.peers.map(({ run }) => [...cluster.fabric.linesOf(run!.network)].length)
+  const lines = cluster.peers.map(({ run }) => [...cluster.fabric.connectionsOf(run!.network)].length)
   const lost = cluster.peers.at(-1)!
   cluster.crash(lost, { power: true })
   const lostMs = time.nowMs
@@ -149,7 +148,7 @@ async function measure(
   }
 }
 
-/** Machines of one wave, each invited by another of those who are there: invite lines are made on many machines. */
+/** Adds one wave of machines. The running members take turns as inviter, since real invites come from many machines. */
 function newcomers(cluster: Cluster<MemberProgram>, members: number): Peer[] {
   const there = cluster.running()
   return Array.from({ length: Math.min(wave, members - there.length) }, (_, index) => {

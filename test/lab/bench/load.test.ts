@@ -1,12 +1,12 @@
-// The two ways of putting load on something, on virtual time: what they count, and that a stall shows in every operation
-// that was due during it.
+// Tests the closed-loop and open-loop load generators on virtual time. A stall must show in the latency of every
+// operation that was scheduled during it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../../src/base/clock.ts'
 import { closedLoop, openLoop, p99 } from '../../../src/lab/bench/load.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 
-test('a closed loop keeps so many in flight and counts what was done per second', async () => {
+test('a closed loop keeps a fixed number of operations in flight and reports their rate', async () => {
   const clock = new VirtualClock()
   let inFlight = 0
   let most = 0
@@ -20,7 +20,7 @@ test('a closed loop keeps so many in flight and counts what was done per second'
   assert.equal(inFlight, 0)
 })
 
-test('an open loop starts what is due, whatever becomes of it, and counts from then', async () => {
+test('an open loop starts operations on schedule, and measures latency from the scheduled time', async () => {
   const clock = new VirtualClock()
   // Nothing is done in the first half second.
   const work = async () => {
@@ -32,7 +32,7 @@ test('an open loop starts what is due, whatever becomes of it, and counts from t
   assert.equal(tookMs.filter((took) => took > 0).length, 50)
 })
 
-test('an open loop fails with what failed, and when nothing is answered', async () => {
+test('an open loop fails if an operation fails, or if too many are outstanding', async () => {
   const clock = new VirtualClock()
   const failing = openLoop(clock, { perSecond: 100, durationMs: 100 }, () => Promise.reject(new Error('no')))
   await assert.rejects(clock.until(failing), /no/)

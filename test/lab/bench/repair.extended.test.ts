@@ -1,5 +1,5 @@
-// `bench repair` with very little to copy: that its five processes meet, lose two, and repair; that what is shown adds up; and
-// that it says so when there was nothing to measure. How fast anything is, is not asked here.
+// `bench repair` at a tiny size: its five processes form a cluster, lose two members and repair, and the figures are
+// consistent. Speed is not checked.
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import type { PlanningAnswer, PlanningCommand } from '../../../src/lab/bench/pla
 import { benchRepair } from '../../../src/lab/bench/repair.ts'
 import { Role } from '../../../src/lab/bench/role.ts'
 
-test('what a killed member held is copied once, and seen to be', async ({ signal }) => {
+test('the pins of a killed member are copied once, and the figures show it', async ({ signal }) => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-bench-test-'))
   const said = []
   try {
@@ -41,7 +41,7 @@ test('what a killed member held is copied once, and seen to be', async ({ signal
   }
 })
 
-test('a planner moves the part of the member that went, and little else', async ({ signal }) => {
+test('planning moves the pins of the lost member, and few others', async ({ signal }) => {
   using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', signal)
   const { moves, heapBytes, planSeconds, roundSeconds } = await planner.ask({ pins: 600, members: 6 })
   // Each member holds half of all.

@@ -1,4 +1,4 @@
-// Every benchmark of files works, in a short form: that it gives figures, not which.
+// Runs each file benchmark at a tiny size, and checks that it reports figures, whatever their values.
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,11 +1,11 @@
-// A swarm: its plan and its figures, which are pure, and a small one that really runs, churns and goes away.
+// Tests the planning and statistics of a swarm, and runs a small real swarm with churn.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../../../src/base/random.ts'
+import type { PeerId } from '../../../src/core/peer.ts'
 import { type AskOutcome, type Gauge, type Outcome, SwarmPeers } from '../../../src/lab/bench/swarm-peers.ts'
 import { contentKey, planRound, type Round } from '../../../src/lab/bench/swarm-plan.ts'
-import { askedOf, costOf, recallOf, swarmLines } from '../../../src/lab/bench/swarm-report.ts'
-import type { PeerId } from '../../../src/core/peer.ts'
+import { costOf, lookupStatisticsOf, recallOf, swarmLines } from '../../../src/lab/bench/swarm-report.ts'
 import { newIdentity, peerIdOf } from '../../../src/network/p2p/identity.ts'
 import { secretsOf } from '../../../src/network/p2p/secrets/secrets.ts'
 import { settled, until } from '../../twins/until.ts'
@@ -20,7 +20,7 @@ function planned(seed: number) {
   return planRound({ roll, contents, processes: 2, random: seededRandom(seed) }, round)
 }
 
-test('a plan comes from its seed, gives each process its own, and nothing in it waits for the dead', () => {
+test('a plan depends only on its seed, assigns steps by process, and never relies on a killed peer', () => {
   const plan = planned(1)
   assert.deepEqual(planned(1), plan)
   assert.notDeepEqual(planned(2), plan)
@@ -50,14 +50,14 @@ test('a plan comes from its seed, gives each process its own, and nothing in it 
   assert.deepEqual(fresh.sort(), [10, 11, 12, 13])
 })
 
-test('lookups are summed up: what succeeded, how far, how fast, and why not', () => {
+test('lookup statistics include the success rate, hops, latency and reasons for failure', () => {
   const ask = (tookMs: number, rest: Partial<AskOutcome> = {}): AskOutcome => ({
     ...{ do: 'find', peer: 'a' as PeerId, content: 0, ok: true, tookMs, asked: 4, failed: 0, hops: 1 },
     ...rest,
   })
   const { hops, ...lost } = ask(1_000, { ok: false, why: 'no answer', asked: 8, failed: 4 })
   assert.equal(hops, 1)
-  const asked = askedOf([ask(10), ask(20, { hops: 3 }), ask(30), lost])
+  const asked = lookupStatisticsOf([ask(10), ask(20, { hops: 3 }), ask(30), lost])
   assert.deepEqual(asked, {
     ...{ lookups: 4, succeeded: 0.75, hopsMedian: 1, hopsP99: 3, askedMean: 5, failedMean: 1 },
     ...{ medianMs: 25, p99Ms: 1_000, failures: { 'no answer': 1 } },
@@ -78,7 +78,7 @@ function gauge(some: Partial<Gauge>): Gauge {
   return { peers: 5, ...figures, lateMs: 1, files: 30, ...some }
 }
 
-test('a lookup for servers is held to those that were there all the time', () => {
+test('recall requires only the servers that ran for the whole round', () => {
   const peers = Array.from({ length: 30 }, () => peerIdOf(newIdentity()))
   const key = contentKey(1, 1)
   const recall = (found: PeerId[], passing: PeerId[] = []) =>
@@ -99,7 +99,7 @@ test('a lookup for servers is held to those that were there all the time', () =>
   assert.equal(recall(nearest.slice(1), [nearest[0]!]), 0.95)
 })
 
-test('a swarm finds what it announced while some are killed and others come, and leaves nothing behind', async () => {
+test('a swarm finds announced content under churn, and cleans up', async () => {
   const sockets = () => process.getActiveResourcesInfo().filter((name) => name.startsWith('TCP')).length
   const before = sockets()
   const secrets = secretsOf({ kind: 'member', bytes: new Uint8Array(32).fill(9) })

@@ -1,5 +1,5 @@
-// Requests between peers over the simulated network: the real client and server, in trouble. Every request ends, and what
-// was answered was asked.
+// The real request client and server over a simulated network with faults. Every request ends, and every response
+// belongs to a request that was sent.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../src/base/errors.ts'

@@ -1,4 +1,4 @@
-// Every checker is shown a history that breaks its promise, and one that comes close and does not.
+// Each checker of records gets a history that violates its guarantee, and a similar one that does not.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Finding } from '../../../src/lab/sim/history.ts'
@@ -57,7 +57,7 @@ test('lost writes', () => {
   finds(lost([[a], [{ write: 'c' }], [removal]], [replica('p1', [], { removed: true })]), /c of k/)
 })
 
-test('a write that its client has given up replaces what is there when its peer gets round to it', () => {
+test('an abandoned write replaces the values that exist when its peer finally applies it', () => {
   const lost = (...left: string[]) => {
     const history = new RecordHistory(() => 0)
     const begin = (write: string, isGuess: boolean) =>
@@ -117,7 +117,7 @@ test('stale reads', () => {
   finds(checkers.staleReads(past(write, [{ write: 'r', kind: 'remove', saw: ['a'] }], read([]))))
 })
 
-test('reads that go back, and denied keys', () => {
+test('non-monotonic reads, and keys falsely reported as absent', () => {
   const a = [{ write: 'a', strict: true }, { acknowledgedBy: ['p1', 'p2'] }]
   const b = (outcome) => [{ write: 'b', saw: ['a'], strict: true }, { outcome }]
   const read = (...values) => [{ strict: true }, { values }]

@@ -1,4 +1,4 @@
-// Simulated time: order, settling, and what a peer's own clock makes of it.
+// Simulated time: the order of events, the settling of promises, and the clocks of individual peers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -50,7 +50,7 @@ test('every promise settles before the next event', async () => {
   assert.deepEqual(seen, ['settled', 'next'])
 })
 
-test('until gives the result, and says when nothing can happen', async () => {
+test('until returns the result, and throws if the promise never settles', async () => {
   const time = new SimulatedTime()
   const clock = new PeerClock(time)
   assert.equal(
@@ -82,7 +82,7 @@ test('a sleeping machine: timers and monotonic time stand still, wall time goes 
   assert.deepEqual(firedAtMs, [60_500, 61_000])
 })
 
-test('a stopped machine fires nothing any more; a skewed one is off and ticks alike', async () => {
+test('a stopped clock fires no timers, and a skewed one has an offset but the same rate', async () => {
   const time = new SimulatedTime()
   const [stopped, skewed, right] = [
     new PeerClock(time),

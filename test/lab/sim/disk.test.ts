@@ -1,4 +1,4 @@
-// The disk twin: what a crash takes and what it must not take.
+// The simulated disk: which writes a crash may lose, and which ones must survive it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -18,7 +18,7 @@ function machine(seed = 1) {
   return { time, disk, boot }
 }
 
-test('what was acknowledged survives a crash, and only whole writes do, oldest first', async () => {
+test('acknowledged writes survive a crash, and writes survive only whole and in order', async () => {
   let partly = 0
   for (let seed = 1; seed <= 40; seed++) {
     const { time, disk, boot } = machine(seed)
@@ -44,7 +44,7 @@ test('what was acknowledged survives a crash, and only whole writes do, oldest f
   assert.ok(partly > 0, 'some crashes come between disk and acknowledgement')
 })
 
-test('a lying disk acknowledges what a crash takes', async () => {
+test('a disk that acknowledges early loses acknowledged writes in a crash', async () => {
   let lost = 0
   for (let seed = 1; seed <= 20; seed++) {
     const { time, disk, boot } = machine(seed)
@@ -58,7 +58,7 @@ test('a lying disk acknowledges what a crash takes', async () => {
   assert.ok(lost > 0)
 })
 
-test('a full disk refuses and changes nothing; a slow one takes its time', async () => {
+test('a full disk refuses writes without changing anything, and a slow one delays them', async () => {
   const { time, disk, boot } = machine()
   const { table } = boot()
   disk.faults.isFull = true

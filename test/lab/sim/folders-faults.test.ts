@@ -1,4 +1,4 @@
-// Faults that the simulation of folders has found, each under a script.
+// Scripted regression tests for bugs that the simulation of shared folders has found.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryFiles } from '../../../src/lab/sim/folders/memory-files.ts'

@@ -1,4 +1,4 @@
-// The checker of buckets against one that tries every order.
+// Compares the linearizability checker for buckets with a brute-force checker that tries every order.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -30,7 +30,7 @@ test('it accepts exactly the histories that some order explains', () => {
   )
 })
 
-test('it names a stale read, and two winners of one condition', () => {
+test('it reports a stale read, and two winners of one condition', () => {
   const checkersOf = (...requests) => {
     const judged = new Judged()
     const timed = requests.map((does, at) => ({ key: 'k', peer: 'p', startMs: 2 * at, endMs: 2 * at + 1, ...does }))

@@ -1,11 +1,10 @@
-// Networks that exist only as sorted ids: each answer that is worked out is compared with one from a list of all nodes.
+// Lookups in networks that are stored only as sorted IDs. Computed results are compared with a brute-force search.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { codeOf } from '../../../src/base/errors.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { limits } from '../../../src/core/limits.ts'
-import { times } from '../../../src/core/times.ts'
 import { lookupCharts } from '../../../src/lab/sim/lookup/charts.ts'
 import { Chord } from '../../../src/lab/sim/lookup/chord.ts'
 import { Flood } from '../../../src/lab/sim/lookup/flood.ts'
@@ -13,7 +12,8 @@ import { Kademlia } from '../../../src/lab/sim/lookup/kademlia.ts'
 import { randomPopulation } from '../../../src/lab/sim/lookup/population.ts'
 import { lookupLines } from '../../../src/lab/sim/lookup/report.ts'
 import { checkSizes, closingIn, simulateLookups } from '../../../src/lab/sim/lookup/run.ts'
-import { World } from '../../../src/lab/sim/lookup/world.ts'
+import { LookupWorld } from '../../../src/lab/sim/lookup/world.ts'
+import { networkTimes } from '../../../src/network/p2p/limits.ts'
 
 const k = limits.dhtReplicas
 const anyPopulation = fc
@@ -30,7 +30,7 @@ const options = {
   say: () => {},
 }
 
-test('nodes have different ids, and what is near a key is what a list of all says', () => {
+test('node IDs are unique, and the nodes nearest to a key match a brute-force search', () => {
   fc.assert(
     fc.property(anyPopulation, anyKey, (population, key) => {
       const { ids, size } = population
@@ -44,11 +44,11 @@ test('nodes have different ids, and what is near a key is what a list of all say
   )
 })
 
-test('with nobody gone, every lookup finds the record, and each step comes nearer', () => {
+test('with all nodes online, every lookup finds the record, and each step comes nearer', () => {
   fc.assert(
     fc.property(anyPopulation, anyKey, fc.nat(), (population, key, someone) => {
       const asker = someone % population.size
-      const world = new World(population, 0)
+      const world = new LookupWorld(population, 0)
       const kademlia = new Kademlia(world, { questions: 3 })
       const fingers = new Chord(world, { hasFingers: true })
       for (const method of [kademlia, fingers, new Chord(world, { hasFingers: false })]) {
@@ -67,9 +67,9 @@ test('with nobody gone, every lookup finds the record, and each step comes neare
   )
 })
 
-test('a lookup before a record is written asks all of the nearest', () => {
+test('a lookup before a record is written queries all of the nearest nodes', () => {
   const population = randomPopulation(500, seededRandom(1))
-  const trip = new Kademlia(new World(population, 0), { questions: 4, isThorough: true }).lookUp(7, 123_456_789)
+  const trip = new Kademlia(new LookupWorld(population, 0), { questions: 4, isThorough: true }).lookUp(7, 123_456_789)
   assert.ok(trip.isFound && trip.asked >= k && trip.hops >= 1)
 })
 
@@ -92,18 +92,18 @@ test('steps grow with the logarithm of the size, as the theory says, and come fr
   }
 })
 
-test('who is gone costs time, and is worked around', () => {
-  const world = new World(randomPopulation(5_000, seededRandom(2)), 0.5)
+test('offline nodes slow lookups down, and are bypassed', () => {
+  const world = new LookupWorld(randomPopulation(5_000, seededRandom(2)), 0.5)
   const asker = Array.from({ length: 99 }, (_, node) => node).find((node) => !world.isGone(node))!
   const kademlia = new Kademlia(world, { questions: 3 })
   const trips = Array.from({ length: 50 }, (_, index) => kademlia.lookUp(asker, index * 80_000_000))
   const slow = trips.filter(({ failed }) => failed > 0)
   assert.ok(trips.every(({ isFound }) => isFound))
-  assert.ok(slow.length > 5 && slow.some(({ tookMs }) => tookMs > times.dialAddressMs))
+  assert.ok(slow.length > 5 && slow.some(({ tookMs }) => tookMs > networkTimes.dialAddressMs))
   assert.ok(new Flood(world).lookUp(asker, 4_000_000_000).isFound)
 })
 
-test('networks that do not fit, or in which nobody can ask, are refused with a sentence', () => {
+test('networks that are too large or too small are refused with an explanation', () => {
   const refusal = (size: number) => {
     try {
       checkSizes({ sizes: [100, size], freeBytes: 1e9 })

@@ -1,5 +1,4 @@
-// The twins of network and gossip: that streams behave as TCP does, and that partitions, crashes and sleep have the effects
-// that programs must live with.
+// The simulated network and gossip. Streams behave like TCP, and partitions, crashes and sleep have realistic effects.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -41,7 +40,7 @@ async function readAll(channel: Channel): Promise<Buffer> {
 }
 
 for (const loss of [0, 0.3]) {
-  test(`a stream gives back what was written, in order, with ${loss * 100} % loss`, async () => {
+  test(`a stream delivers the written bytes in order, with ${loss * 100} % loss`, async () => {
     const { a, b, time } = await two({ loss })
     const done = (async () => {
       const channel = await networkOf(b).open({ peer: a.peer, addresses: [a.machine.address] }, ['/other', echo])
@@ -88,7 +87,7 @@ test('a writer waits for a reader that does not read', async () => {
   assert.equal(await total, 100 * 64 * 1024)
 })
 
-test('what a peer does not speak, who is not there and where another lives', async () => {
+test('unsupported protocols, absent peers and wrong addresses cause errors', async () => {
   const { a, b, time, cluster } = await two()
   const failure = async (work: Promise<unknown>) =>
     codeOf(
@@ -112,7 +111,7 @@ test('what a peer does not speak, who is not there and where another lives', asy
   assert.ok(time.nowMs - beforeMs > 1_000, 'a machine without power does not even refuse')
 })
 
-test('streams break: at once when a program is killed, in their own time when a machine loses power', async () => {
+test('streams break: at once when a program is killed, after a timeout when a machine loses power', async () => {
   for (const power of [false, true]) {
     const { a, b, time, cluster } = await two()
     const events: boolean[] = []
@@ -133,7 +132,7 @@ test('streams break: at once when a program is killed, in their own time when a 
   }
 })
 
-test('a cut stalls a stream; healed in time it goes on, else it breaks at both ends', async () => {
+test('a stream resumes after a short partition, and breaks at both ends after a long one', async () => {
   for (const { cutMs, oneWay } of [
     { cutMs: 3_000, oneWay: false },
     { cutMs: 3_000, oneWay: true },
@@ -161,7 +160,7 @@ test('a cut stalls a stream; healed in time it goes on, else it breaks at both e
   }
 })
 
-test('a machine that slept long finds its connections gone; one that napped does not', async () => {
+test('connections survive a short sleep, but not a long one', async () => {
   for (const sleepMs of [3_000, 90_000]) {
     const { a, b, time, cluster } = await two()
     await time.until(networkOf(b).connect(addressOf(a)), 10_000)
@@ -174,7 +173,7 @@ test('a machine that slept long finds its connections gone; one that napped does
   }
 })
 
-test('gossip reaches those that lines lead to, sometimes late or twice, and nobody else', async () => {
+test('gossip reaches only peers with a path of connections, sometimes late or twice', async () => {
   const { a, b, time, cluster } = await two({ seed: 3 })
   const c = cluster.add()
   await cluster.startAll([c])

@@ -25,7 +25,7 @@ for (const bug of recordBugs) {
 
 // Each of these found a bug in the simulation: it judged while a member was yet to be forgotten, or to come back, took a write for
 // lost that was replaced by one which its client had given up, and had nobody forget a new disk that left unheard.
-test('records: seeds that raised a false alarm keep every promise', async () => {
+test('records: seeds that raised a false alarm find no violation', async () => {
   for (const seed of [6250, 6340, 7194, 7008, 20150, 20969, 30805]) {
     const options = { seed, peers: 5, steps: 200, disksLie: false }
     const result = await runRecords((ports) => startPeer(ports, { copies: 3 }), options)

@@ -1,4 +1,4 @@
-// The checks of the whole-peer simulator find each injected bug, a wrong setting, and a status or a wait that lies.
+// The checks of the whole-peer simulator find each injected bug, a wrong setting, and a false result of status or wait.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { HouseholdWorkload } from '../../../src/lab/sim/household/workload.ts'

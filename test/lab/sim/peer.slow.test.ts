@@ -18,7 +18,7 @@ testPreset('peer', { seeds: [1], peers: 4, steps: 30 }, [
   'no write of a writer is lost',
 ])
 
-test('one seed gives one run', async () => {
+test('the same seed repeats a run exactly', async () => {
   const run = () => runPeers('peer', { seed: 1, peers: 4, steps: 5 })
   const [first, second] = [await run(), await run()]
   assert.equal(first.digest, second.digest)

@@ -1,8 +1,8 @@
-// The checkers of `sim pins` on made-up clusters: each accepts a right state, and finds each fault that it is for.
+// The checkers of `sim pins` on constructed clusters. Each accepts a correct state, and detects its violations.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Block, codecs } from '../../../src/core/block.ts'
 import { encodePin, pinKey } from '../../../src/content/pins/pin.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { Judged } from '../../../src/lab/sim/judged.ts'
 import { graceMs } from '../../../src/lab/sim/peer/program.ts'
 import { checkPins } from '../../../src/lab/sim/pins/ending.ts'
@@ -16,11 +16,11 @@ const idOf = (name) => `12D3KooW${name.repeat(44)}`
 /** Five members. `a` has added a pin with two copies, which `a` and `b` hold. Lists of members are strings of their names. */
 function sceneOf(changes = {}) {
   const state = { members: 'abcde', recorded: 'ab', stored: 'ab', cutOff: '', losers: '', copies: 2, ...changes }
-  const wishes = () => [{ id: 'w', by: idOf('a'), copies: state.copies, offload: false, atMs: 0 }]
+  const pinRequests = () => [{ id: 'w', by: idOf('a'), copies: state.copies, offload: false, atMs: 0 }]
   const pin = () => ({
     cid: `${block.cid}`,
     sizeBytes,
-    wishes: wishes(),
+    pinRequests: pinRequests(),
     ended: [],
     holders: [...state.recorded].map(idOf),
   })
@@ -63,9 +63,9 @@ function sceneOf(changes = {}) {
   const live = (...steps) => {
     for (const step of [{}, ...steps]) {
       Object.assign(state, step)
-      watch.look(named(state.members))
+      watch.observe(named(state.members))
       stage.cluster.time.nowMs += 2 * graceMs
-      watch.look(named(state.members))
+      watch.observe(named(state.members))
     }
     return { needed: watch.moved.needed / sizeBytes, found: checkersOf(stage.judged) }
   }
@@ -75,7 +75,7 @@ function sceneOf(changes = {}) {
 const checkersOf = ({ findings }) => [...new Set(findings.map(({ checker }) => checker))]
 const on = (names) => ({ recorded: names, stored: names })
 
-test('a move is needed only for what has happened to a holder of that pin', () => {
+test('only a change to one of its holders justifies moving a pin', () => {
   const needed = (...steps) => sceneOf().live(...steps).needed
   assert.equal(needed(), 1, 'the copy of its adder is not fetched')
   assert.equal(needed(on('ac'), on('ab'), on('ac')), 1)
@@ -101,7 +101,7 @@ test('fetching everything twice is found', () => {
   assert.deepEqual([found(1.2 * sizeBytes), found(2 * sizeBytes)], [[], ['little is moved in vain']])
 })
 
-test('new holders in a minority, and promises beyond the capacity, are found', () => {
+test('new holders in a minority, and reservations beyond the capacity, are found', () => {
   const found = (...steps) => sceneOf().live(...steps).found
   assert.deepEqual(found(on('abc'), { cutOff: 'e' }, { reservedBytes: sizeBytes }), [])
   assert.deepEqual(found({ cutOff: 'e' }, on('abe')), ['an isolated peer names no new holders'])

@@ -1,4 +1,4 @@
-// The preset of the whole-peer simulator that tests a claim by the loss that it speaks of.
+// The preset of the whole-peer simulator that tests a claim of safety by causing the loss in question.
 import { testPreset } from './seeds.ts'
 
 // 154: a drill reaches a friend that the members do not, after the clock was set back.

@@ -39,7 +39,7 @@ testPreset('kits', { seeds: [1, 5], peers: 4, steps: 16 }, [
   'a restore that lacks something says so',
 ])
 
-test('kits: what the loser of a dispute wrote fails no valid kit, and hides no lack from one that is cut off', async () => {
+test('kits: overruled writes neither fail a valid kit nor hide missing data from a kit that lost access', async () => {
   const result = await runPeers('kits', { seed: 187, peers: 4, steps: 16 })
   assert.equal(result.findings.length, 0, peerStoryOf(result).join('\n'))
 })

@@ -1,10 +1,10 @@
-// Faults that the simulation of rights has found, each under a script.
+// Scripted regression tests for bugs that the simulation of roles and private folders has found.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Block, codecs } from '../../../src/core/block.ts'
-import type { PrivateFolder } from '../../../src/folders/private/private-folder.ts'
-import { statusOfFolder } from '../../../src/folders/open/status.ts'
 import { entryOf } from '../../../src/content/pins/groups/manifest.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
+import { statusOfFolder } from '../../../src/folders/open/status.ts'
+import type { PrivateFolder } from '../../../src/folders/private/private-folder.ts'
 import { marks } from '../../../src/lab/sim/rights/witness.ts'
 import { privateFolder } from '../../../src/lab/sim/rights/workload.ts'
 import { worldOf } from './rights-world.ts'
@@ -22,7 +22,7 @@ test('sharing and opening a private folder sends its name to nobody', async () =
   assert.equal(world.messages.filter((bytes) => bytes.includes(marks.private)).length, 0)
 })
 
-test('a machine that was made read-only while apart gets in step again, and keeps its rejected file', async () => {
+test('a machine that was made read-only during a partition syncs again, and keeps its rejected file', async () => {
   using world = await worldOf(['write'])
   const [owner, other] = world.machines
   world.cluster.partition([other!.peer])

@@ -99,7 +99,7 @@ test('writes that only a holder has survive the rollback of their writer', async
   for (const path of ['later', 'fresh1']) assert.ok(world.holders(fileOf(path).cid) > 0, path)
 })
 
-test('a private folder gets back a write that no other reader had, and goes on although the clock went back', async () => {
+test('a private folder gets back a write that no other reader had, and keeps syncing although the clock went back', async () => {
   using world = await privateWorldOf(['write', 'none'])
   const [anna, ben] = world.machines
   const rollBack = await snapshotOf(world, anna)
@@ -148,7 +148,7 @@ test('restarts add no writers and no groups while all members are present', asyn
   assert.deepEqual(counts[2], counts[0])
 })
 
-test('a home that goes back to before a deselection deletes nothing', async () => {
+test('a home directory that is rolled back to before a deselection deletes nothing', async () => {
   using world = await worldOf([{ role: 'whole' }, { role: 'whole' }], { copies: 1 })
   const [anna] = world
   for (const path of ['d/selected', 'e/other']) save(anna, path)

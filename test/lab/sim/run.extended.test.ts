@@ -1,4 +1,4 @@
-// Whole runs over a toy: that one seed gives one run, that an honest toy passes, and that a broken one does not.
+// Complete runs with a toy record store: runs are deterministic, a correct store passes, and a faulty one fails.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startPeer } from '../../../src/lab/sim/records/peer.ts'
@@ -7,7 +7,7 @@ import { type Flaw, startToy } from './toy-records.ts'
 
 const options = { peers: 4, steps: 80 }
 
-test('one seed gives one run, two seeds give two', async () => {
+test('the same seed repeats a run, and another seed does not', async () => {
   const run = async (seed: number) => {
     const { digest, history, events } = await runRecords(startToy(), { ...options, seed })
     return { digest, events, history: JSON.stringify([history.operations, history.events]) }
@@ -16,7 +16,7 @@ test('one seed gives one run, two seeds give two', async () => {
   assert.notEqual((await run(7)).digest, (await run(8)).digest)
 })
 
-test('an honest toy keeps its promises under every fault', async () => {
+test('a correct toy store passes the checks under every fault', async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const result = await runRecords(startToy(), { ...options, seed })
     assert.deepEqual(recordsStoryOf(result).slice(0, result.findings.length && 30), [], `seed ${seed}`)
@@ -24,7 +24,7 @@ test('an honest toy keeps its promises under every fault', async () => {
   }
 })
 
-test('a write that says nothing of what it replaces has replaced nothing that was written after it', async () => {
+test('a write without a context does not count as replacing later writes', async () => {
   const { history } = await runRecords(startToy(), { ...options, seed: 1 })
   const begun = new Map(history.operations.map(({ write, startMs }) => [write, startMs]))
   const guesses = history.operations.filter(({ isGuess, saw }) => isGuess && saw.length > 0)
@@ -33,7 +33,7 @@ test('a write that says nothing of what it replaces has replaced nothing that wa
     for (const write of saw) assert.ok(begun.get(write)! <= endMs, `#${id} replaces ${write}`)
 })
 
-test('a cluster is judged only when nobody is yet to be forgotten or to come back', async () => {
+test('the final checks wait until no member is still to be forgotten or to rejoin', async () => {
   let late = 0
   for (let seed = 1; seed <= 30; seed++) {
     const { history } = await runRecords(startToy(), { ...options, seed })
@@ -52,7 +52,7 @@ const caught: Record<Flaw, RegExp> = {
 }
 
 for (const [flaw, checker] of Object.entries(caught)) {
-  test(`a toy that ${flaw} is caught, and the story tells of it`, async () => {
+  test(`a toy that ${flaw} is caught, and the report describes the violation`, async () => {
     const result = await runRecords(startToy(flaw as Flaw), { ...options, seed: 2 })
     assert.ok(result.findings.some((finding) => checker.test(finding.checker)))
     const story = recordsStoryOf(result).join('\n')
@@ -61,7 +61,7 @@ for (const [flaw, checker] of Object.entries(caught)) {
   })
 }
 
-test('what a timer throws is a finding, not a crash of the simulator', async () => {
+test('an exception in a timer is a finding, not a crash of the simulator', async () => {
   const start = async (...args: Parameters<ReturnType<typeof startToy>>) => {
     const [{ clock }] = args
     clock.timer(10_000, () => {
@@ -73,7 +73,7 @@ test('what a timer throws is a finding, not a crash of the simulator', async () 
   assert.match(findings[0]!.sentence, /nobody catches me/)
 })
 
-test('a run in which time stood still goes on: what is due by a rounding error is waited for', async () => {
+test('time still advances when a delay is as small as a rounding error', async () => {
   const { history } = await runRecords((ports) => startPeer(ports, { copies: 3 }), { peers: 5, steps: 200, seed: 7 })
   assert.ok(history.operations.length > 200)
 })

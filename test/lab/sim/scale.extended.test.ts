@@ -1,4 +1,4 @@
-// What the ring and quorums promise, as the pictures of `sim scale` show it, and the figures of a small cluster beside them.
+// The properties of the ring and of quorums that the charts of `sim scale` show, and its figures for a small cluster.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startMember } from '../../../src/lab/sim/records/peer.ts'
@@ -21,7 +21,7 @@ test('a join or a loss moves little more than one share, and no member has much 
   }
 })
 
-test('more places on the ring make loads more even', () => {
+test('more virtual nodes on the ring make loads more even', () => {
   assert.ok(loadByTokens(16, 1) > 1.5)
   assert.ok(loadByTokens(512, 1) < 1.25)
 })

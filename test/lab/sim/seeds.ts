@@ -34,7 +34,7 @@ async function withoutRealWaits(run) {
 
 /** Runs a preset of the whole-peer simulator. Together, the seeds must give each of the checks a case to judge. */
 export function testPreset(name, { seeds, ...size }, checkers) {
-  test(`${name}: short runs keep every promise, and give every check cases`, async () => {
+  test(`${name}: short runs find no violation, and exercise every check`, async () => {
     let idle = checkers
     const useful = []
     for (const seed of [...seeds, ...seedsAfter(Math.max(...seeds), 10)]) {

@@ -1,4 +1,4 @@
-// The announcer among a thousand simulated servers that come and go: what it costs, and who is found.
+// The announcer with a thousand simulated servers under churn: its cost, and whether its records are found.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../src/base/errors.ts'
@@ -9,7 +9,7 @@ import { MemoryTable } from '../../twins/table.ts'
 const signal = new AbortController().signal
 const options = { servers: 1_000, replaced: 0.5, memoryBytes: () => 0, signal, say: () => {} }
 
-test('a sweep costs by the servers alone, goes on after a crash, and its records are found while servers go', async () => {
+test('the cost of a sweep depends only on the servers; it resumes after a crash, and its records survive churn', async () => {
   const few = await simulateSweep({ ...options, cids: 400, cycles: 0, seed: 1, table: new MemoryTable() })
   const many = await simulateSweep({ ...options, cids: 4_000, cycles: 1, seed: 1, table: new MemoryTable() })
   assert.ok(many.lookups[0]! < 1.2 * few.lookups[0]!, `${few.lookups[0]} and ${many.lookups[0]} lookups`)
@@ -24,7 +24,7 @@ test('a sweep costs by the servers alone, goes on after a crash, and its records
   for (const svg of sweepCharts([few, many]).values()) assert.doesNotMatch(svg, /NaN|undefined|Infinity/)
 })
 
-test('what does not fit is refused before it begins', () => {
+test('a sweep that is too large is refused before it begins', () => {
   const refusal = (cids: number, servers: number) => {
     try {
       checkRoom({ cids, servers }, { freeMemoryBytes: 1e9, freeDiskBytes: 1e9 })

@@ -1,6 +1,6 @@
-// A toy of a record store, to try the simulator on: every peer keeps every key as a set of writes, tells all others of a new
-// one over a stream, and hands everything over when it meets somebody. It can be told to break promises, so that the tests
-// see each checker catch it.
+// A toy record store for testing the simulator. Every peer keeps every key as a set of writes, sends each new write to
+// all others, and sends all its data to a peer that connects. It can be configured to violate guarantees, so that tests
+// can verify each checker.
 import type { PeerId } from '../../../src/core/peer.ts'
 import type { Channel, Table } from '../../../src/core/ports.ts'
 import type { MachinePorts } from '../../../src/lab/sim/cluster.ts'

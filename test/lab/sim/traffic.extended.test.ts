@@ -1,5 +1,5 @@
-// What membership costs: the same for each member of a small cluster and of a middling one, once what joining made to be
-// told has been told. Ends with how fast a lost machine is noticed there, and that nobody else is thought lost.
+// Membership traffic per member is the same in a small and a medium cluster, once gossip about joins has ended. Also
+// checks how fast a lost machine is detected, and that no healthy one is suspected.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startMember } from '../../../src/lab/sim/records/peer.ts'
@@ -23,7 +23,7 @@ test('bytes per member and second do not grow with the cluster', async () => {
   }
 })
 
-test('whoever stops it need not wait for its end', async () => {
+test('an abort stops the simulation early', async () => {
   const stopping = new AbortController()
   const gauge = {
     cpuMs: () => 0,

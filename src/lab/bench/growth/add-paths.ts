@@ -1,5 +1,5 @@
-// `potluck add` of many separate paths beside the same number of files as one folder, with the program as users run it. Each path
-// becomes a pin, so the result differs between one peer and a cluster that replicates every pin.
+// Compares the CLI's `potluck add` of many separate files with adding as many files in one directory. Each separate
+// path becomes a pin, so this is measured both on one peer and on a cluster that replicates every pin.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { cpuMsOf, launcher, quiet } from '../launcher.ts'
 import { run, secondsOf } from '../others/program.ts'
 import { type Measurement, pathOf, type RowOptions, writeTree } from './rows.ts'
 
-/** One path for this many files of the other rows: 10,000 at the default size. */
+/** This scenario divides the `files` option by this number, which gives 10,000 paths at the default size. */
 const filesPerPath = 10
 
 export async function measureAdd(options: RowOptions): Promise<Measurement[]> {
@@ -62,7 +62,7 @@ async function totalCpuMs(pids: number[]): Promise<number> {
   return cpuMs
 }
 
-/** Returns its process ID. */
+/** Starts a peer, waits until it is ready, and returns its process ID. */
 async function startPeer(args: string[], stack: AsyncDisposableStack, signal: AbortSignal): Promise<number> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
   const ended = once(child, 'exit')

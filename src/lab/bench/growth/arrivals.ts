@@ -1,5 +1,5 @@
-// The cost of something new in an open folder: the bytes that are sent for a large file, and the CPU time for a deep path.
-// Their sizes follow the scale alone.
+// Measures the cost of a new entry in an open folder: the bytes sent for a large file, and the CPU time for a deep
+// path. The file's size and the path's depth depend only on the scale.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
@@ -10,9 +10,9 @@ import { type Cluster, share, waitUntilSafe } from './edit.ts'
 import { Machine, usageDuring, waitFor } from './machine.ts'
 import { type Measurement, type RowOptions, setUpMs, writeTree } from './rows.ts'
 
-/** At scale 100. */
+/** The file size and the path depth at scale 100. */
 const [largeBytes, levelsMax] = [40 * 1024 * 1024, 400]
-/** For what follows the arrival, such as scans and the holders' copies. */
+/** Measuring continues for this long, to include follow-up work such as scans and replication. */
 const afterMs = 3_000
 
 async function clusterOf(size: number, stack: DisposableStack, options: RowOptions): Promise<Cluster> {

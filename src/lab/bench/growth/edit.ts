@@ -11,14 +11,14 @@ import { editBytes, editFile, type Measurement, pathOf, type RowOptions, setUpMs
 
 const copies = 3
 const editMs = 300_000
-/** Between edits, so that each is measured on idle peers. */
+/** The pause between edits, so that each is measured on idle peers. */
 const restMs = 3_000
-/** Peers that read less in that time count as idle. */
+/** The peers count as idle if together they read less than this during `restMs`. */
 const idleBytes = 2e6
 
 export interface Cluster {
   machines: Machine[]
-  /** The folder's directory on each of them. */
+  /** The folder's directory on each machine. */
   roots: string[]
 }
 
@@ -85,7 +85,7 @@ async function makeConflicts({ machines, roots }: Cluster, { conflicts, signal }
 async function measureEdits(name: string, cluster: Cluster, options: RowOptions): Promise<Measurement[]> {
   const { machines } = cluster
   const edits: Edit[] = []
-  // The set-up has written enough to earn a collection, which would be blamed on the edits.
+  // Collect garbage now: the setup has written enough to trigger a collection during the measured edits.
   for (const machine of machines) await machine.ask({ do: 'gc' })
   for (const machine of machines) machine.takePeakBytes()
   let statusRequests = 0
@@ -120,7 +120,7 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
   ]
 }
 
-/** The periodic rehash of the files and the compaction of groups read much, whether or not anything is edited. */
+/** Waits for background work to end. Periodic rehashing and group compaction would inflate the bytes read. */
 export function untilIdle(machines: Machine[], { signal, say }: RowOptions): Promise<void> {
   const reading = async () => {
     const usages = await usageDuring(machines, () => sleep(systemClock, restMs, signal))

@@ -1,5 +1,5 @@
-// `bench growth`: how costs change with the amount of stored data. Each row runs in new processes at 1, 10 and 100 times a base
-// size, and the report shows the figures side by side with the ratio of the largest size to the smallest.
+// `bench growth`: how costs change with the amount of stored data. Each scenario ("row") runs in new processes at 1, 10
+// and 100 times a base size. The report shows the results side by side, with the ratio of the last to the first.
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { platform } from '../../../base/platform.ts'
@@ -45,7 +45,7 @@ export interface GrowthResult {
     unit: Measurement['unit']
     /** One per size. */
     values: number[]
-    /** Largest size to smallest; null with a single size, or if the smallest gave 0. */
+    /** The value at the largest size divided by that at the smallest; null with a single size or a divisor of 0. */
     ratio: number | null
     /** Per size, the value at each machine, the writer first. */
     machines?: number[][]
@@ -92,7 +92,7 @@ function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allS
   return { chosen: [...new Set(named)] as Row[], sizes, fileBytes }
 }
 
-/** A table with one column per size. Figures of several machines are followed by a line with those of each. */
+/** Formats a table with one column per size. A figure for several machines is followed by its per-machine values. */
 export function growthLines({ machine, sizes, figures }: GrowthResult): string[] {
   const table = [
     ['', ...sizes.map(({ scale }) => `${scale}x`), 'ratio'],

@@ -1,5 +1,6 @@
-// The peer's side of the row `locked`: it fills a bucket with locked versions, and writes single objects as the S3 server does.
-// Keys are like restic's, and an extension has the size of an MD5 and a few headers.
+// The child process's part of the scenario in locked.ts: fills a bucket with locked versions, and writes single objects
+// as the S3 server does. Keys resemble restic's, and each object's metadata (`extension`) is about the size of an MD5
+// and a few headers.
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../../base/clock.ts'
 import { Block, codecs } from '../../../core/block.ts'
@@ -7,8 +8,8 @@ import { KeyVersions } from '../../../folders/bucket/key-versions.ts'
 import { dayMs } from '../../../folders/bucket/limits.ts'
 import { noContent, settingsPuts } from '../../../folders/bucket/tree.ts'
 import type { DraftPut } from '../../../folders/state/draft.ts'
-import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { Bucket } from '../../../peer/buckets/objects.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { setUpMs } from './rows.ts'
 
 const [name, sizeBytes, batchSize] = ['locked', 4_096, 10_000]
@@ -24,7 +25,7 @@ function newObject(): { key: string; extension: Buffer } {
   return { key: `data/${id.slice(0, 2)}/${id}`, extension: Buffer.from(id) }
 }
 
-/** It makes the state that commits would make, in a few large changes. */
+/** Builds the state that `count` separate writes would produce, but in a few large batches. */
 export async function fillLocked(peer: LocalPeer, count: number): Promise<void> {
   await peer.folders.create(name)
   await inBucket(peer, async ({ folder: { state, store } }) => {
@@ -57,7 +58,7 @@ export async function fillLocked(peer: LocalPeer, count: number): Promise<void> 
     }
   })
   await peer.wait({ timeoutMs: setUpMs })
-  // A listing waits for the index of the keys.
+  // List once to wait until the bucket's key index is built.
   await inBucket(peer, (bucket) => bucket.list({ prefix: '', delimiter: '', after: '', limit: 1 }))
 }
 

@@ -1,5 +1,5 @@
-// The cost of a write to a bucket on three peers, beside as many locked versions as the row has files. It is measured until the copies
-// are proven, for one write alone and for each of a series.
+// Measures the cost of a write to a bucket on three peers that already has `files` locked versions. Measuring lasts
+// until the copies are proven, both for a single write and for a series.
 import { join } from 'node:path'
 import { sleep, systemClock } from '../../../base/clock.ts'
 import { median } from '../report.ts'

@@ -1,5 +1,6 @@
-// A peer of `bench growth` as its parent sees it: commands, and what the process has used. File traffic is what Linux counts for
-// the read and write calls of the process, less its sockets. Reads of the memory-mapped catalog show only in CPU time.
+// Sends commands to a peer process of `bench growth`, and measures its resource usage. File traffic is the bytes that
+// Linux counts for its read and write calls, minus socket traffic. Reads of the memory-mapped catalog show only in CPU
+// time.
 import { readFileSync } from 'node:fs'
 import { sleep, systemClock } from '../../../base/clock.ts'
 import { formatTime } from '../../../core/units.ts'

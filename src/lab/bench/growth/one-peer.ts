@@ -1,4 +1,4 @@
-// The rows of `bench growth` that need one peer with a shared folder: its start, and a garbage collection.
+// The scenarios of `bench growth` that use one peer with a shared folder: a restart, and a garbage collection.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../../base/clock.ts'
@@ -6,7 +6,7 @@ import { sha256 } from '../../../core/block.ts'
 import { Machine, type Usage, usageDuring, waitFor } from './machine.ts'
 import { editFile, type Measurement, pathOf, type RowOptions, setUpMs, writeTree } from './rows.ts'
 
-/** The same at every size. */
+/** The unpinned files that the collection deletes. The amount is the same at every scale. */
 const garbage = { files: 500, fileBytes: 4_096 }
 
 const editEverySeconds = 1.5
@@ -37,7 +37,7 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   }
   const readSeconds = await secondsUntilServed(async () => {})
   digests.length = 0
-  // Only the scan finds an edit that was made before its directory was watched, so the edit is repeated.
+  // Repeat the edit until it is served: one made before its directory is watched would have to wait for the scan.
   let editedAtSeconds = Number.NEGATIVE_INFINITY
   const changeSeconds = await secondsUntilServed(async () => {
     if (seconds() - editedAtSeconds < editEverySeconds) return

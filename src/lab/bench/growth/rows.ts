@@ -1,9 +1,9 @@
-// What the rows of `bench growth` have in common: their options, their result, and the files that they work on.
+// The options, results and test files that the scenarios ("rows") of `bench growth` have in common.
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
-/** One row at one size. */
+/** The options for running one row (a scenario of the benchmark) at one scale. */
 export interface RowOptions {
   /** Empty, and removed afterwards. */
   directory: string
@@ -13,7 +13,7 @@ export interface RowOptions {
   fileBytes: number
   /** Edits of which the median is taken. */
   edits: number
-  /** 0 leaves out the edit beside conflicts. */
+  /** The number of conflicts to create before edits are measured again. 0 skips that measurement. */
   conflicts: number
   /** The edited folder is private. */
   isPrivate?: boolean | undefined
@@ -25,12 +25,12 @@ export interface Measurement {
   what: string
   unit: 'kB' | 'MB' | 'ms' | 's' | 'files/s' | ''
   value: number
-  /** The same for each machine, the writer first. */
+  /** The value for each machine, the writer first. */
   machines?: number[]
 }
 
 export const editBytes = 4_096
-/** Generous enough for a million files on a slow disk. */
+/** The timeout for setting up a scenario: enough for a million files on a slow disk. */
 export const setUpMs = 3 * 3_600_000
 const filesPerDirectory = 100
 

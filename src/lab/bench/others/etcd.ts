@@ -6,7 +6,7 @@ import { freePort, Program, until } from './program.ts'
 export interface OtherRecords extends AsyncDisposable {
   /** Resolves when a majority has the value on disk. */
   write(key: string, value: Uint8Array): Promise<void>
-  /** The same in a transaction that requires the key to have been written `version` times. Throws if it has not. */
+  /** Like `write`, but throws unless the key has been written exactly `version` times (compare-and-set). */
   swap(key: string, version: number, value: Uint8Array): Promise<void>
 }
 

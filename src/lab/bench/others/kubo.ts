@@ -15,7 +15,7 @@ export async function startKubo(command: string, directory: string, source: stri
     await ipfs('init', '--profile=test')
     for (const [key, value] of Object.entries(settings)) await ipfs('config', '--json', key, JSON.stringify(value))
     scope.use(new Program(command, ['daemon'], env))
-    // Before that file is there, any command would lock the daemon out.
+    // Wait for the `api` file: an earlier command would take the repository lock that the daemon needs.
     await until('Kubo runs', async () => (await readFile(join(env.IPFS_PATH, 'api'))).length > 0)
     return ipfs
   }

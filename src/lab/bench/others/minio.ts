@@ -38,7 +38,7 @@ export async function startMinio(
     )
   using client = new BenchClient(endpoint, signal)
   await until('MinIO has a bucket', () => client.send('PUT', `/${benchBucket}`).then(() => true))
-  // It is "healthy" with two drives, and then refuses writes while the third one joins.
+  // Wait for all drives: MinIO reports healthy with two, and then refuses writes while the third joins.
   for (const [at, address] of addresses.entries()) {
     using node = new BenchClient({ ...endpoint, address: `http://${address}` }, signal)
     await until('MinIO writes to every drive', async () => {

@@ -1,4 +1,4 @@
-// nginx, which gives plain files from a folder as fast as the system can send them.
+// Runs nginx as a static file server on loopback. It is the baseline for the gateway in `bench http`.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePort, Program, succeeds, until } from './program.ts'
@@ -21,7 +21,7 @@ export async function startNginx(command: string, directory: string, served: str
     (kind) => `${kind}_temp_path ${path(kind)};`,
   )
   const config = join(directory, 'nginx.conf')
-  // One process, which reads what its user can read.
+  // Without a master process, nginx keeps running as the current user and can read that user's files.
   await writeFile(
     config,
     `daemon off; master_process off; pid ${path('pid')}; error_log ${path('errors')};

@@ -1,5 +1,5 @@
-// Another program that does the same work, started for a benchmark: on loopback alone, in a folder of its own, and ended by
-// its own id.
+// Finds, starts, polls and times the programs that benchmarks compare potluck with. Each listens only on loopback, has
+// its own directory, and is killed by its process ID.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -9,18 +9,18 @@ import { sleep, systemClock } from '../../../base/clock.ts'
 
 /** Serves the same files as potluck does, and fetches them as plain files. */
 export interface OtherFetcher extends AsyncDisposable {
-  /** Fetches what it serves into a new folder; gives the seconds that took. */
+  /** Fetches the served files into the new directory `to`, and returns the duration in seconds. */
   fetch(to: string): Promise<number>
   /** The CPU time of both sides for each fetch so far, if that is measured. */
   readonly cpuSeconds?: number[]
 }
 
 const readyMs = 60_000
-const lookMs = 10
+const pollMs = 10
 
 export const run = promisify(execFile)
 
-/** The first of these commands that there is. */
+/** The first of these commands that is installed. */
 export async function findProgram(...commands: (string | undefined)[]): Promise<string | undefined> {
   for (const command of commands) if (command && (await succeeds(command, ['--version']))) return command
   return undefined
@@ -38,7 +38,7 @@ export class Program implements AsyncDisposable {
 
   constructor(command: string, args: string[], env: Record<string, string> = {}) {
     this.#child = spawn(command, args, { stdio: 'ignore', env: { ...process.env, ...env } })
-    // One that cannot be started never becomes ready.
+    // A failure to spawn shows later, as a timeout while the caller waits for the program to be ready.
     this.#child.on('error', () => {})
   }
 
@@ -64,12 +64,12 @@ export async function freePort(): Promise<number> {
   return port
 }
 
-/** Asks again and again until it is so; what fails is not so yet. Throws after `forMs`. */
-export async function until(what: string, isSo: () => Promise<boolean>, forMs = readyMs): Promise<void> {
+/** Polls until the condition is true; a rejection counts as false. Throws after `forMs`. */
+export async function until(what: string, condition: () => Promise<boolean>, forMs = readyMs): Promise<void> {
   const startedMs = systemClock.monotonicMs()
-  while (!(await isSo().catch(() => false))) {
+  while (!(await condition().catch(() => false))) {
     if (systemClock.monotonicMs() - startedMs > forMs) throw new Error(`waited in vain: ${what}`)
-    await sleep(systemClock, lookMs)
+    await sleep(systemClock, pollMs)
   }
 }
 

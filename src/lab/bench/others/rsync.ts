@@ -1,4 +1,4 @@
-// rsync from its own daemon. It compares a checksum of each file, and syncs nothing to the disk.
+// Fetches with rsync from a local rsync daemon. rsync verifies a checksum of each file, but does not call fsync.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { freePort, type OtherFetcher, Program, run, secondsOf, until } from './program.ts'

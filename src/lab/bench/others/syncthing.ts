@@ -1,5 +1,5 @@
-// Two nodes of Syncthing that know each other and nobody else. A fetch is timed from the moment at which the receiver begins
-// to pull until it has all: what it takes the two to agree on a new folder does not count.
+// Runs two Syncthing nodes that connect only to each other. A fetch is timed from when the receiver begins to pull
+// until it has every file, which excludes negotiating the new folder.
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { systemClock } from '../../../base/clock.ts'
@@ -16,7 +16,7 @@ const settings = {
   urAccepted: -1,
   autoUpgradeIntervalH: 0,
   reconnectionIntervalS: 1,
-  // It would otherwise get less of a busy machine than potluck does.
+  // By default Syncthing lowers its CPU priority, which would favor potluck on a busy machine.
   setLowPriority: false,
 }
 const fetchMs = 120_000
@@ -77,7 +77,7 @@ export async function startSyncthing(command: string, directory: string, source:
       await until('Syncthing has fetched', isHere, fetchMs)
       const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
       cpuSeconds.push((await cpu()) - cpuBefore)
-      // Or the next run would find all of it here.
+      // Remove the folder, or the next run would copy its blocks locally instead of fetching them.
       for (const node of [fetcher, server]) await node.ask('DELETE', `config/folders/${id}`)
       return seconds
     },
@@ -91,7 +91,9 @@ export async function syncthingName(command: string): Promise<string> {
   return `Syncthing ${/\d+(\.\d+)+/.exec(stdout)?.[0] ?? 'of an unknown version'}`
 }
 
-/** A generated configuration that listens only at `address` and contacts nobody. Throws if it lacks a setting for that. */
+/**
+ * Edits a generated configuration to listen only at `address` and contact no servers. Throws if a setting is absent.
+ */
 export function isolatedConfig(generated: string, address: string): string {
   // If the default port is taken, there are several addresses, one of them for relays.
   let config = generated.replace(/(<listenAddress>[^<]*<\/listenAddress>\s*)+/, '<listenAddress></listenAddress>')
@@ -109,11 +111,11 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
   const [port, apiPort] = [await freePort(), await freePort()]
   const address = `tcp://127.0.0.1:${port}`
   const path = join(home, 'config.xml')
-  // Before it starts: by default it would look for others on the internet at once.
+  // Configure it before the first start, because by default it contacts discovery servers on the internet at once.
   await writeFile(path, isolatedConfig(await readFile(path, 'utf8'), address))
   const api = `--gui-address=127.0.0.1:${apiPort}`
   const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]
-  // Or it runs in a child that it watches over, which would outlive it.
+  // Without STMONITORED, Syncthing runs as the child of a monitor process and would survive the kill.
   const { pid } = scope.use(new Program(command, args, { STMONITORED: 'yes', STNOUPGRADE: '1' }))
   const ask: Node['ask'] = async (method, what, body) => {
     const answer = await fetch(`http://127.0.0.1:${apiPort}/rest/${what}`, {

@@ -1,4 +1,4 @@
-// What simulated S3 clients do with a bucket. They call what the S3 adapter calls, with a key that may do everything.
+// Bucket operations for simulated S3 clients. They call the same methods as the S3 adapter, with an unrestricted key.
 import type { Grant } from '../../../peer/access-keys/record.ts'
 import type { Bucket, Use } from '../../../peer/buckets/objects.ts'
 import { type PeerProgram, streamOf } from '../peer/program.ts'

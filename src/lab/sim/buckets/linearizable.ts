@@ -1,9 +1,9 @@
-// Judges the requests to a bucket from what its clients were told. Each key must behave like one register: there is an order of its
-// requests that agrees with real time and with every answer. Pure.
+// Checks that the requests to a bucket are linearizable. Each key must behave like a register: some order of its
+// requests must agree with real time and with every response. No I/O.
 import { seconds } from '../history.ts'
 import type { Judged } from '../judged.ts'
 
-/** Every written value is unique. `absent` is that of a key without an object. */
+/** The value of a key without an object. All other values are written only once. */
 export const absent = 'nothing'
 
 export interface Request {
@@ -12,16 +12,16 @@ export interface Request {
   readonly startMs: number
   /** Infinite for a write whose outcome is unknown: it may take effect at any later time, or never. */
   endMs: number
-  /** What the key had: the result of a read, or the condition of a write. */
+  /** The value that the key had: the result of a read, or the condition of a write. */
   found?: string | undefined
-  /** What it did not have: the condition of a write that was refused. */
+  /** A value that the key did not have: the condition of a refused write. */
   notFound?: string | undefined
   written?: string | undefined
 }
 
 export function checkObjects(requests: readonly Request[], judged: Judged): void {
   for (const [key, ofKey] of Map.groupBy(requests, ({ key }) => key)) {
-    // A key can be absent more than once.
+    // Several writes may each replace `absent`, since a key can be deleted again.
     const replacing = ofKey.filter(
       ({ written, found, endMs }) => written && found && found !== absent && endMs < Infinity,
     )

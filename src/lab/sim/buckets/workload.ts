@@ -1,9 +1,9 @@
-// Clients of one bucket, which call what the S3 adapter calls. They write, delete, read and list a few keys through any member,
-// race with conditional writes, and read through another member as soon as a write is acknowledged.
+// Clients of one bucket, which call the same methods as the S3 adapter. They write, delete, read and list a few keys
+// through any member, race with conditional writes, and read through another member as soon as a write is acknowledged.
 
 import { codeOf } from '../../../base/errors.ts'
-import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { Bucket, ObjectInfo, Use } from '../../../peer/buckets/objects.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { type Peer, programOf, streamOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
@@ -19,14 +19,14 @@ const checkers = {
   readable: 'objects can be read through every member',
 }
 
-/** The value is the extension of an object, and the beginning of its content. */
+/** The test value of an object. It is stored in the `extension` metadata, and at the start of the content. */
 const valueIn = (object: ObjectInfo | undefined): string =>
   object ? Buffer.from(object.extension!).toString() : absent
 
 export class BucketWorkload implements Workload {
   readonly #stage: Stage
   readonly #requests = new Set<Request>()
-  /** What a client was last told about each key. */
+  /** By key, the last value that a client has read or written. */
   readonly #known = new Map<string, string>()
   #written = 0
 
@@ -50,9 +50,14 @@ export class BucketWorkload implements Workload {
     else void this.#read(peer, roll < 0.92 ? key : undefined)
   }
 
-  /** Returns all requests of the run. */
+  /** Reads and lists the keys through every member, and returns all requests of the run. */
   async readEverywhere(): Promise<Request[]> {
-    const { ledger, judged } = this.#stage
+    const { ledger, judged, users } = this.#stage
+    // One voter of two is not a majority. After the loss of the other, the manual tells the admin to run `recover`,
+    // which must keep every object.
+    const [voter, ...others] = ledger.members().filter(({ capacity }) => capacity > 0)
+    if (voter && others.length === 0 && programOf(voter).components.members.formerPeers().length > 0)
+      await users.call(voter, 'recovers', (peer, options) => peer.recover({ ...options, acceptLoss: true }))
     const reads = ledger.members().flatMap((peer) =>
       [undefined, ...keys].map(async (key) => {
         judged.check(checkers.readable, await this.#read(peer, key), `${peer.name} cannot read ${key ?? 'the list'}`)
@@ -90,7 +95,9 @@ export class BucketWorkload implements Workload {
     if (isDone && others.length > 0) await this.#read(pick(random, others), key)
   }
 
-  /** A majority of the copies that the writer's view of the cluster can make. */
+  /**
+   * An acknowledged object must have a majority of the copies that are possible in the writer's view of the cluster.
+   */
   #checkDurable(peer: Peer, object: ObjectInfo): void {
     const { ledger, judged } = this.#stage
     const givers = programOf(peer)
@@ -102,7 +109,7 @@ export class BucketWorkload implements Workload {
     judged.check(checkers.durable, copies >= majority, `${valueIn(object)} is acknowledged with ${copies} copies`)
   }
 
-  /** Without a key it lists the bucket. */
+  /** Reads one object, or lists the bucket if `key` is undefined. Returns true on success. */
   #read(peer: Peer, key: string | undefined): Promise<boolean> {
     const { history, judged } = this.#stage
     const startMs = history.nowMs

@@ -1,12 +1,12 @@
-// What all charts share: a card with a title, colours for light and dark, and how numbers are written. An SVG that is shown as
-// an image knows no style but its own, so each carries these, and has a ground of its own: it is readable wherever it stands.
+// The common parts of all charts: a card with a title, light and dark colours, and number formatting. An SVG that is
+// embedded as an image inherits no styles, so each chart includes its own styles and background.
 
 export const card = { width: 760, height: 440 }
 
-/** Where the data goes; titles are above, names of lines to the right. */
+/** The plot area. Titles are above it, and series labels to its right. */
 export const plot = { left: 66, top: 92, right: 560, bottom: 376 }
 
-/** Colours that also those tell apart who do not see red or green: for light and for dark grounds. */
+/** Colours for light and dark backgrounds, distinguishable with red-green colour blindness. */
 const colours: readonly [light: string, dark: string][] = [
   ['#1f6feb', '#6cb0ff'],
   ['#c2560a', '#ffa657'],
@@ -28,7 +28,7 @@ ${colours.map(([light], index) => `.c${index}{stroke:${light}}.f${index}{fill:${
 
 export interface Heading {
   title: string
-  /** What is shown, in a sentence: two lines at most. */
+  /** A subtitle of at most two lines. */
   explain: string
 }
 
@@ -64,7 +64,7 @@ export function line(from: [x: number, y: number], to: [x: number, y: number], s
   return `<line class="${style}" x1="${x1}" y1="${y1}" x2="${x2}" y2="${y2}"/>`
 }
 
-/** Coordinates to a tenth: no eye sees more, and files stay small. */
+/** Rounds a coordinate to a tenth of a pixel, which looks the same and keeps files small. */
 export function short(value: number): string {
   return String(Math.round(value * 10) / 10)
 }

@@ -1,12 +1,12 @@
-// A chart of lines: each has its name beside it, so that no legend must be compared with colours. Where there is a theory, it
-// is the line, and what was measured are dots. Pure: figures in, SVG out.
+// Renders a line chart as SVG, without I/O. Each line is labelled directly, so no legend is needed. If a series has
+// theoretical values, they form the line, and the measurements are drawn as dots.
 import { type Heading, line, numeral, plot, short, svg, type TextPlace, text } from './frame.ts'
 
 export interface Axis {
   name: string
-  /** Each step is ten times as much as the one before. */
+  /** Uses a base-10 logarithmic scale. */
   isLogarithmic?: boolean
-  /** Shown even if no line goes there. */
+  /** The axis includes `from` and `to` even if no data reaches them. */
   from?: number
   to?: number
   write?: (value: number) => string
@@ -15,11 +15,11 @@ export interface Axis {
 export interface Series {
   name: string
   points: readonly (readonly [x: number, y: number])[]
-  /** What is expected: the line, if there is one. */
+  /** Theoretical values. If given, the line follows them instead of `points`. */
   theory?: readonly (readonly [x: number, y: number])[]
-  /** Which of the colours. */
+  /** An index into the palette in frame.ts. */
   colour?: number
-  /** The name stands above the highest point, where lines end at the same place. */
+  /** Puts the label above the highest point, for charts whose lines all end at the same place. */
   isNamedOnTop?: boolean
 }
 
@@ -69,7 +69,7 @@ function drawn(points: readonly Point[], theory: readonly Point[] | undefined, c
   ]
 }
 
-/** Names stand at the ends of lines, or on top, and make room for each other. */
+/** Positions each label at the end or the peak of its line, without overlaps. */
 function namesOf(series: readonly Pick<Series, 'points' | 'isNamedOnTop'>[]): TextPlace[] {
   const wanted = series.map(({ points, isNamedOnTop }) => {
     const [x, y] = isNamedOnTop ? points.reduce((top, point) => (point[1] < top[1] ? point : top)) : points.at(-1)!
@@ -85,7 +85,7 @@ function pathOf(points: readonly Point[]): string {
 const nameWidth = 150
 const nameHeight = 18
 
-/** Moves names up and down until none covers another, each no farther than it must. */
+/** Moves labels vertically, as little as necessary, until none overlap. */
 export function apart(wanted: readonly { x: number; y: number }[]): { x: number; y: number }[] {
   const names = wanted.map((name) => ({ ...name }))
   const order = names.toSorted((a, b) => a.y - b.y)
@@ -107,7 +107,7 @@ interface Scale {
   ticks: number[]
 }
 
-/** Round numbers for the ends and between them. */
+/** Maps values to coordinates between `start` and `end`, with round numbers as bounds and ticks. */
 export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [number, number]): Scale {
   const known = [...values, axis.from, axis.to].filter((value) => value !== undefined)
   const [low, high] = [Math.min(...known), Math.max(...known)]
@@ -123,7 +123,7 @@ export function scaleOf(axis: Axis, values: readonly number[], [start, end]: [nu
   return { at: (value) => start + ((value - from) / (to - from)) * (end - start), ticks }
 }
 
-/** 1, 2 or 5 of some power of ten: the next above. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function roundStep(least: number): number {
   const power = 10 ** Math.floor(Math.log10(least))
   return ([1, 2, 5].find((times) => times * power >= least) ?? 10) * power

@@ -1,5 +1,6 @@
-// An edit destroys a lean file that had no copy yet. Its version stays listed, and a restore reports it, but it was not lost with the
-// machine that a claim was about. This finds such versions in the stores, without asking the code under test.
+// In a lean folder, an edit destroys the previous content if it has not been replicated yet. That version stays listed,
+// and a restore reports it as missing, but this does not disprove a claim about the loss of a machine. This module
+// finds such versions by inspecting the stores, independently of the code under test.
 import { Breaks } from '../../../base/breaks.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
@@ -9,7 +10,9 @@ import { type ClaimsWorkload, folder } from './workload.ts'
 const onlyVersions =
   /^the restore is incomplete: \w+: \d+ earlier versions? could not be recovered(; no answer|\. Restored)/
 
-/** The CIDs of the texts written to a lean directory that no machine has now. Empty unless every store can be inspected. */
+/**
+ * The CIDs of the texts written to a lean directory that no machine has now. Empty unless every store can be inspected.
+ */
 export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: Peer): Set<string> {
   const programs = stage.cluster.running().map(programOf)
   const open = programOf(claimant).folderOf(folder)

@@ -1,10 +1,11 @@
-// The features of a household, each drawn independently, and the pairs of them that a run has covered.
+// The features of a household in the `claims` simulation, each drawn at random and independently. To show coverage, a
+// run reports the pairs of features that it has used together.
 import type { Random } from '../../../base/random.ts'
 import { pick } from '../random.ts'
 
 const options = {
   secrecy: ['plain', 'private', 'converted'],
-  /** How the laptop writes. `mounted` takes a mount's way into the folder, without the kernel and its staging files. */
+  /** How the laptop writes. `mounted` uses a mount's commit path, without the kernel or staging files. */
   use: ['whole', 'lean', 'partial', 'mounted', 'bucket'],
   /** Whether the NAS has the folder open. */
   nas: ['reader', 'holder'],
@@ -17,7 +18,7 @@ const options = {
   paper: ['kit', 'printed key', 'no paper'],
   second: ['second laptop', undefined, undefined],
   ending: ['single survivor', undefined, undefined],
-  /** Whether the laptop writes a name of 255 UTF-16 units, and whether the NAS's disk can hold them. */
+  /** Whether the laptop writes a name of 255 UTF-16 units, and whether the NAS's disk can store such a name. */
   names: ['long names', 'names too long for the NAS', undefined],
 } as const
 
@@ -32,7 +33,10 @@ export function drawFeatures(random: Random): Features {
   ) as Features
 }
 
-/** The pairs of these features, or of all. Only a private folder has a key to print, and only the test of a claim uses the trash. */
+/**
+ * All pairs of the `used` features, or of all features. Two impossible pairs are left out: a plain folder has no key to
+ * print, and the single-survivor test does not use the trash.
+ */
 export function pairsOf(used?: ReadonlySet<Feature>): string[] {
   const groups = Object.values(options).map((some) =>
     some.filter((one) => one !== undefined && (used?.has(one) ?? true)),

@@ -1,5 +1,6 @@
-// Takes a claim at its word: destroys what it says may be lost, restores with only what a person would have, and compares the bytes
-// with what the users wrote.
+// Tests a machine's claim (here, an assurance to the user) that the data would survive the loss of some machines.
+// Destroys those machines, restores with only the means that a user would have, and compares the result with what the
+// users wrote.
 import { sentenceOf } from '../../../base/errors.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { type Peer, programOf } from '../peer/program.ts'
@@ -15,7 +16,7 @@ export const checkerOf = (kind: ClaimKind): string => `the restore works if '${k
 
 const { name } = folder
 
-/** Whether a machine says that this loss would be survived. The drill knows only that machine's changes. */
+/** Whether `peer` reports that the loss would be survived. `kit check` covers only that machine's own changes. */
 export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
   const asking = programOf(peer).call(async (local, options) => {
     if (kind === 'risk' || kind === 'risk home') {
@@ -72,7 +73,10 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
   return program.folderOf(folder)?.isPrivate ? program.levelOf(peer.peer) !== 'none' : features.secrecy !== 'private'
 }
 
-/** Only a kit restores from the trash. A lock refuses the removal. */
+/**
+ * Moves the folder to the trash. Returns false if a lock prevents that, or unless the last printed key is a recovery
+ * kit, since only a kit can restore from the trash.
+ */
 async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
   if (claims.papers.at(-1)?.kind !== 'kit') return false
   const removing = users.call(peer, 'removes the folder', ({ folders }, options) => folders.remove(name, options))
@@ -117,7 +121,7 @@ export async function restore(
   if (isInTrash && trash.includes(name)) await kits.restore(paper.key, restoredInto, { trash: true })
 }
 
-/** The first thing that is missing or wrong. */
+/** Describes the first file on `peer` that is missing or wrong; undefined if there is none. */
 export async function lackingOn(
   claims: ClaimsWorkload,
   peer: Peer,

@@ -1,5 +1,6 @@
-// The course of a run with claims. Users work under faults, and at random moments a machine is asked whether a loss would be survived;
-// the first yes is tested. Without one, all is healed and the advice of `status` is followed until no finding is left.
+// Runs the `claims` preset. Users work under faults, and at random moments a machine is asked whether a loss would be
+// survived; the first positive answer is tested. If there is none, the faults end, the advice of `status` is followed
+// until no finding is left, and the question is asked again.
 
 import type { FindingInfo } from '../../../api/findings.ts'
 import { storeTimes } from '../../../content/store/limits.ts'
@@ -22,7 +23,7 @@ const checkers = {
 
 const calmMs = 30_000
 const hourMs = 3_600_000
-/** How often a finding may still be there after a calm period, before it counts as lasting. */
+/** The number of fault-free periods after which a remaining finding counts as permanent. */
 const patience = 8
 const roomyBytes = 100e9
 
@@ -31,7 +32,7 @@ export class ClaimsRun {
   readonly #claims: ClaimsWorkload
   readonly #work: (steps: number) => Promise<void>
   #hasLostDisk = false
-  /** The friend has quit while it kept a private folder. */
+  /** True if the friend stopped providing space while it stored a private folder. */
   #hasLapsed = false
 
   constructor(world: World, claims: ClaimsWorkload, work: (steps: number) => Promise<void>) {
@@ -52,10 +53,10 @@ export class ClaimsRun {
     const { random, cluster, faults } = this.#world
     const third = Math.ceil(steps / 3)
     for (const peer of this.#claims.features.disks === 'several disks' ? cluster.peers : [])
-      await this.#ask(addDisks(this.#world, peer))
+      await this.#runUntilDone(addDisks(this.#world, peer))
     await this.#work(third)
     if (this.#claims.features.second) await addSecondLaptop(this.#world, this.#claims)
-    await this.#trouble()
+    await this.#injectFaults()
     for (let part = 0; part < 2; part++) {
       await this.#work(third)
       if (this.#claims.features.ending) continue
@@ -64,19 +65,20 @@ export class ClaimsRun {
     cluster.fabric.unplugged.clear()
     faults.heal()
     await cluster.time.run(600_000, () => faults.areAllUp && this.#claims.isIdle)
-    // Nothing is claimed of an empty folder.
-    await this.#ask(this.#claims.edit(this.#claims.laptop))
-    const isMended = await this.#followAdvice()
+    // Write a file, since machines make no claims about an empty folder.
+    await this.#runUntilDone(this.#claims.edit(this.#claims.laptop))
+    const isResolved = await this.#followAdvice()
     await this.#checkSnapshots()
-    if (!isMended || this.#world.judged.findings.length > 0) return
+    if (!isResolved || this.#world.judged.findings.length > 0) return
     if (!(this.#claims.features.ending && (await testSurvivor(this.#world, this.#claims)))) await this.#claim(0)
   }
 
-  /** The loss of a disk may have taken the only copy. */
+  /** Checks that snapshots keep their files. Skipped after the loss of a disk, which may have had the only copy. */
   async #checkSnapshots(): Promise<void> {
     const { laptop, snapshots, incomplete } = this.#claims
     if (this.#hasLostDisk || snapshots.size === 0) return
-    const listed = (await this.#ask(Array.fromAsync(programOf(laptop).peer.folders.snapshots(folder.name)))) ?? []
+    const listed =
+      (await this.#runUntilDone(Array.fromAsync(programOf(laptop).peer.folders.snapshots(folder.name)))) ?? []
     for (const label of snapshots.keys()) {
       const found = listed.find((one) => one.label === label)
       const what = found ? `lacks ${found.lostFiles} files` : 'is gone'
@@ -88,7 +90,7 @@ export class ClaimsRun {
     }
   }
 
-  async #trouble(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     const { cluster, history, random } = this.#world
     const { features, friend, laptop } = this.#claims
     for (const { name, machine } of [
@@ -113,11 +115,14 @@ export class ClaimsRun {
     if (features.disks !== 'several disks' || running.length === 0) return
     this.#hasLostDisk = true
     loseDisk(this.#world, pick(random, running))
-    // Nobody can know of it sooner.
+    // Give the periodic disk check time to detect the loss.
     await cluster.time.run(10 * storeTimes.diskCheckMs)
   }
 
-  /** True if some machine has made a claim, which was tested. */
+  /**
+   * After `afterMs`, asks a random machine whether a loss would be survived. If it says so, tests that and returns
+   * true.
+   */
   async #claim(afterMs: number): Promise<boolean> {
     const { cluster, random, users } = this.#world
     await cluster.time.run(afterMs)
@@ -126,7 +131,7 @@ export class ClaimsRun {
     if (able.length === 0 || !this.#claims.isIdle) return false
     const [peer, first] = [pick(random, able), Math.floor(random.unit() * claimKinds.length)]
     for (const kind of [...claimKinds.slice(first), ...claimKinds.slice(0, first)]) {
-      if (!users.awake().includes(peer) || !(await this.#ask(isClaimed(this.#claims, peer, kind)))) continue
+      if (!users.awake().includes(peer) || !(await this.#runUntilDone(isClaimed(this.#claims, peer, kind)))) continue
       if (!peer.run?.program) return false
       await testClaim(this.#world, this.#claims, peer, kind)
       return true
@@ -134,14 +139,14 @@ export class ClaimsRun {
     return false
   }
 
-  /** False if content is lost for good, which no advice can mend. */
+  /** Follows the advice of `status`. False if a finding remains, for example because content is permanently lost. */
   async #followAdvice(): Promise<boolean> {
     const { cluster, judged } = this.#world
     const [followed, { laptop, features }] = [new Map<string, number>(), this.#claims]
     for (;;) {
       await cluster.time.run(calmMs)
-      this.#claims.look(cluster.running())
-      const { findings = [], problems = [] } = (await this.#ask(programOf(laptop).peer.status()))!
+      this.#claims.observe(cluster.running())
+      const { findings = [], problems = [] } = (await this.#runUntilDone(programOf(laptop).peer.status()))!
       if (findings.some(({ cause }) => cause === 'offSiteEnded'))
         judged.check(
           checkers.lapse,
@@ -150,7 +155,7 @@ export class ClaimsRun {
         )
       const [first] = findings
       if (!first) break
-      // An edit destroys a lean file that had no copy yet.
+      // In a lean folder, an edit destroys the previous content if it has not been replicated yet.
       const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
       const rounds = followed.get(first.cause) ?? 0
       if (rounds >= patience && mayLose && first.loss === 'none') return false
@@ -168,12 +173,12 @@ export class ClaimsRun {
 
   async #follow({ remedy }: FindingInfo): Promise<void> {
     const claims = this.#claims
-    if (remedy?.action === 'makePrivate') await this.#ask(claims.convert())
-    if (remedy?.action === 'printKit') await this.#ask(claims.print('kit'))
+    if (remedy?.action === 'makePrivate') await this.#runUntilDone(claims.convert())
+    if (remedy?.action === 'printKit') await this.#runUntilDone(claims.print('kit'))
     if (remedy?.action === 'giveSpace' && claims.friend.capacity < roomyBytes)
       this.#setCapacity(claims.friend, roomyBytes)
     if (remedy?.action === 'keepWhole' && claims.machines.get(claims.laptop.name).role !== 'bare')
-      await this.#ask(
+      await this.#runUntilDone(
         programOf(claims.laptop)
           .configure(folder, 'whole')
           .catch(() => {}),
@@ -186,8 +191,8 @@ export class ClaimsRun {
     let alarms: string[] = []
     for (let round = 0; round < patience; round++) {
       const { peer } = programOf(laptop)
-      const { problems = [] } = (await this.#ask(peer.status()))!
-      const { findings } = (await this.#ask(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!
+      const { problems = [] } = (await this.#runUntilDone(peer.status()))!
+      const { findings } = (await this.#runUntilDone(peer.overview.risk(undefined, { zone: laptop.machine.zone })))!
       alarms = [
         ...problems.flatMap(({ kind, message }) =>
           this.#hasLostDisk && (kind === 'disk' || kind === 'rot') ? [] : message,
@@ -202,7 +207,7 @@ export class ClaimsRun {
     else judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
   }
 
-  /** A simulated machine reads its capacity when it starts. */
+  /** Restarts the peer, since a simulated machine reads its capacity only at startup. */
   #setCapacity(peer: Peer, capacity: number): void {
     const { cluster, history, faults, users } = this.#world
     history.event(`${peer.name} sets its capacity to ${capacity}`)
@@ -212,8 +217,8 @@ export class ClaimsRun {
     faults.start(peer)
   }
 
-  /** Undefined if the machine has crashed meanwhile. */
-  async #ask<T>(question: Promise<T>): Promise<T | undefined> {
+  /** Runs the simulation until the call returns. Undefined if it does not, as after a crash of its machine. */
+  async #runUntilDone<T>(question: Promise<T>): Promise<T | undefined> {
     let isOver = false
     const asked = question.finally(() => {
       isOver = true

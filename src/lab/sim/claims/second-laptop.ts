@@ -1,5 +1,5 @@
-// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door, and gets a private folder
-// only through that ticket.
+// Adds a second laptop to a household that is in use. It redeems a real ticket at the first laptop's door, and gets a
+// private folder only through that ticket.
 import { sentenceOf } from '../../../base/errors.ts'
 import { decodeInvite, type Ticket } from '../../../network/p2p/secrets/invite.ts'
 import { type Redeemed, redeemOver } from '../../../peer/node/access/redeem.ts'
@@ -26,7 +26,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
   faults.start(peer)
   const hasFolder = (): boolean => peer.run?.program?.folderOf(folder) !== undefined
   for (let seconds = 0; seconds < 120 && !hasFolder(); seconds++) {
-    claims.look(cluster.running())
+    claims.observe(cluster.running())
     await cluster.time.run(1_000, hasFolder)
   }
   judged.check(inviteChecker, hasFolder(), `${peer.name} cannot open it`)

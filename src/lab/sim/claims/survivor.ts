@@ -1,5 +1,6 @@
-// The power fails at the moment of an acknowledgment, and one machine of the house comes back. Whatever it had made durable must be
-// there after `recover`, or after a restore from it with the key on paper. The friend is in another house, and stays.
+// Cuts the power to a house right after a write is acknowledged, and restarts only one of its machines. All data that
+// this machine had made durable must be available after `recover`, or after a restore from it with the printed key. The
+// friend's machine is in another house, and keeps running.
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
@@ -10,7 +11,10 @@ import { type ClaimsWorkload, folder, saveInBucket, upload } from './workload.ts
 
 export const survivorChecker = 'a single survivor gives back every acknowledged write'
 
-/** The household must be without findings. False if no single machine is sure to have everything. */
+/**
+ * Requires a household without findings. Returns false without testing if no single machine is sure to have all data,
+ * or if there is no way to recover from the chosen one.
+ */
 export async function testSurvivor(world: World, claims: ClaimsWorkload): Promise<boolean> {
   const { cluster, faults, history, judged, random, users } = world
   const { laptop, house, papers } = claims
@@ -25,7 +29,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   if (!(await writeLast(world, claims, survivor))) return false
   const files = claims.expected()
   if (way === 'recover') {
-    // This write is promised to nobody, but must not take the earlier ones with it.
+    // This write may be lost, but interrupting it must not lose earlier ones.
     upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(() => {})
     await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
   }
@@ -48,20 +52,20 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   return true
 }
 
-/** Ends as soon as the survivor must have the laptop's last write. False if that was not promised. */
+/** Writes on the laptop, and returns once the survivor must have the data. False if that cannot be guaranteed. */
 async function writeLast({ cluster, random }: World, claims: ClaimsWorkload, survivor: Peer): Promise<boolean> {
   const { laptop, house, features } = claims
   const { voters } = programOf(laptop).components.records.votes.status()
   const isVoted = features.use === 'bucket' && voters.includes(survivor.peer)
   if (isVoted && voters.length > 2) {
-    // Every majority then includes the survivor.
+    // Unplug the other machines, so that every majority includes the survivor.
     for (const peer of house) if (peer !== laptop && peer !== survivor) cluster.fabric.unplugged.add(peer.machine)
     cluster.fabric.changed()
     await cluster.time.run(20_000)
   }
   for (let left = pick(random, [1, 2, 4]); left > 0; left--)
     await cluster.time.until(claims.edit(laptop, { isCommit: isVoted }), 600_000)
-  // Other writes are promised by `wait`.
+  // Writes that did not need the survivor's vote are guaranteed only once `wait` returns.
   try {
     if (!isVoted) await cluster.time.until(programOf(laptop).peer.wait(), 600_000)
     return true

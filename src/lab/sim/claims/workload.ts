@@ -1,5 +1,5 @@
-// One or two laptops, a NAS and a friend with one folder, and what their users have been promised. Each user writes only their own paths, one
-// operation at a time, so the expected content needs no model of conflicts.
+// One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that it must contain. Each
+// user writes only their own paths, one operation at a time, so the model need not handle conflicts.
 
 import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -9,7 +9,7 @@ import { lookUp } from '../../../peer/mounts/tree.ts'
 import { putObject } from '../buckets/client.ts'
 import { Doors } from '../kits/doors.ts'
 import type { Ticket } from '../peer/environment.ts'
-import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import {
   type FolderSpec,
   type Peer,
@@ -36,15 +36,15 @@ export type Expected = Map<string, Set<string | undefined>>
 export class ClaimsWorkload implements Workload {
   readonly stage: Stage
   readonly features: Features
-  readonly machines: Machines
+  readonly machines: FolderMachines
   readonly doors: Doors
   /** The features that have really been used. */
   readonly used = new Set<Feature>()
-  /** By label, the files of the user who took it. */
+  /** By snapshot label, the expected files of the user who took the snapshot. */
   readonly snapshots = new Map<string, Expected>()
   /** The snapshots that were said to lack files when they were taken. */
   readonly incomplete = new Set<string>()
-  /** What a person has on paper, the newest last. */
+  /** The printed recovery kits and folder keys, newest last. */
   readonly papers: { kind: 'kit' | 'key'; key: string }[] = []
   /** Every text that was written to a lean directory. */
   readonly leanTexts: string[] = []
@@ -57,7 +57,7 @@ export class ClaimsWorkload implements Workload {
   constructor(stage: Stage, features: Features) {
     this.stage = stage
     this.features = features
-    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'] })
+    this.machines = new FolderMachines(fork(stage.random), { folder, roles: ['whole'] })
     this.doors = new Doors(stage.cluster)
   }
 
@@ -101,7 +101,7 @@ export class ClaimsWorkload implements Workload {
     if (paper === 'no paper') this.used.add(paper)
   }
 
-  look(members: readonly Peer[]): void {
+  observe(members: readonly Peer[]): void {
     this.machines.open(members.filter((peer) => this.house.includes(peer)))
   }
 
@@ -115,7 +115,7 @@ export class ClaimsWorkload implements Workload {
     void this.#act(peer, random.unit()).finally(() => this.#busy.delete(program))
   }
 
-  /** The files of these users. Those in a directory are as the disk has them, since a power cut may undo a write. */
+  /** The expected files of these users. A directory is read from its disk, since a power cut may undo a write. */
   expected(peers: readonly Peer[] = this.house): Expected {
     const all = peers.flatMap((peer) => {
       const { role, disk } = this.machines.get(peer.name)
@@ -142,7 +142,7 @@ export class ClaimsWorkload implements Workload {
     })
   }
 
-  /** `isCommit`: it must go through the bucket, which deletions and long names do not. */
+  /** Writes or deletes a file. `isCommit` excludes deletions and long names, which bypass the bucket's commits. */
   async edit(peer: Peer, { isCommit = false } = {}): Promise<void> {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()
@@ -162,14 +162,14 @@ export class ClaimsWorkload implements Workload {
       history.event(`${peer.name} ${what}`)
       return void (text ? disk.write(path, text, { isPrivate: false }) : disk.remove(path))
     }
-    // S3 escapes a new long name, and a mount refuses it.
+    // Long names are uploaded, since S3 would escape them and a mount would refuse them.
     const write = long ? upload : this.features.use === 'bucket' ? saveInBucket : saveInMount
     const isDone = await users.run(peer, what, (program) =>
       text
         ? write(program, path, Buffer.from(text))
         : program.call(({ folders }, options) => folders.delete(name, path, options)),
     )
-    // A write that failed earlier may still be applied after this one, unless there was none.
+    // Only the new text is possible now, unless an earlier write failed: that write may still be applied later.
     if (isDone && files.get(path)!.size <= 2) files.set(path, new Set([text]))
   }
 
@@ -199,7 +199,7 @@ export class ClaimsWorkload implements Workload {
     if (!isDone) return
     this.snapshots.set(label, files)
     this.used.add(feature)
-    // What only the snapshot has is the point of it.
+    // Edit afterwards, so that some content exists only in the snapshot.
     await this.edit(peer)
   }
 }

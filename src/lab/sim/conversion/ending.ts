@@ -1,5 +1,5 @@
-// Judges a conversion: every machine goes on in the private folder with all that any of them wrote, the plain copies are gone,
-// and no plaintext has gone where it may not.
+// Checks the conversion of a plain folder to a private one. Every machine must use the private folder, no write may be
+// lost, the plain copies must be deleted, and no plaintext may have leaked.
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
@@ -9,10 +9,10 @@ import { bytesOn } from '../rights/disks.ts'
 import { Needles } from '../rights/needles.ts'
 import { type ConversionWorkload, converted, mark } from './workload.ts'
 
-/** A machine that was stopping when the faults ended runs again by then. */
+/** Time enough to restart a machine that was stopping when the faults ended. */
 const restartMs = 30_000
 
-/** Faults may have interrupted every attempt. */
+/** Converts the folder in the healthy cluster, since faults may have interrupted every earlier attempt. */
 export async function checkConverts(workload: ConversionWorkload, judged: Judged): Promise<void> {
   let isDone = await workload.convert()
   for (let attempt = 1; attempt < 3 && !isDone; attempt++) {
@@ -25,7 +25,7 @@ export async function checkConverts(workload: ConversionWorkload, judged: Judged
 export async function checkConverted(workload: ConversionWorkload, judged: Judged): Promise<void> {
   const { stage, machines, disks, writes } = workload
   const members = stage.ledger.members()
-  workload.look(members)
+  workload.observe(members)
   for (const peer of members) {
     const { conversions, plain, private: folders } = programOf(peer).online.folders!
     const left = [
@@ -33,7 +33,8 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
       ...plain.all().map(() => 'open'),
     ]
     judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
-    // Custody disregards a release that is more than an hour older than a copy, by the holder's clock.
+    // A holder may keep plain copies in custody: it ignores a release that, by its own clock, is more than an hour
+    // older than the copy.
     const isInCustody = programOf(peer)
       .store.pins.names('custody/group/')
       .some((name) => !name.includes('/private-'))
@@ -62,7 +63,10 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
   }
 }
 
-/** Members have seen what was written before. Storage machines have seen nothing, and no message shows a later write. */
+/**
+ * Searches for leaked plaintext. Storage machines must see none at all. Messages to members may contain writes from
+ * before the conversion, but no later ones.
+ */
 export function searchPlaintext({ stage, writes, messages }: ConversionWorkload, judged: Judged): void {
   const [all, later] = [new Needles<string>(), new Needles<string>()]
   all.add(mark, 'a name or content')

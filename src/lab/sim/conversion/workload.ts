@@ -1,15 +1,15 @@
-// Users of a plain folder that an admin makes private while they work. They write whether or not their machines have heard of it.
-// The fault `convert` starts the conversion, and ending.ts judges it.
+// Users of a plain folder that an admin makes private while they work. They keep writing whether or not their machines
+// know of the change. The fault `convert` starts the conversion, and ending.ts checks the result.
 import { Block, codecs } from '../../../core/block.ts'
-import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import { type FolderSpec, type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
-import { Disks } from '../rights/disks.ts'
+import { PrivateBlocks } from '../rights/disks.ts'
 
-/** Every name and content of the folder has it. */
+/** A marker in every name and file of the folder, by which checks find leaked plaintext. */
 export const mark = 'Converted'
 export const converted: FolderSpec = { name: `${mark}-folder`, root: '/converted' }
 const commonPaths = ['a', 'b', 'd/a']
@@ -23,14 +23,14 @@ export interface Write {
   readonly isPrivate: boolean
   isOnDisk: boolean
   isAcknowledged: boolean
-  /** It has had all its plain copies. */
+  /** True once the block has had three unencrypted copies. */
   wasReplicated: boolean
 }
 
 export class ConversionWorkload implements Workload {
   readonly stage: Stage
-  readonly machines: Machines
-  readonly disks: Disks
+  readonly machines: FolderMachines
+  readonly disks: PrivateBlocks
   readonly writes: Write[] = []
   readonly snapshots: string[] = []
   readonly messages: { to: Peer; bytes: Uint8Array }[] = []
@@ -40,8 +40,8 @@ export class ConversionWorkload implements Workload {
   constructor(stage: Stage, options: NonNullable<Shape['conversion']>) {
     this.stage = stage
     this.#options = options
-    this.machines = new Machines(fork(stage.random), { folder: converted, roles: options.roles })
-    this.disks = new Disks(stage.cluster.peers)
+    this.machines = new FolderMachines(fork(stage.random), { folder: converted, roles: options.roles })
+    this.disks = new PrivateBlocks(stage.cluster.peers)
   }
 
   async prepare(first: Peer): Promise<void> {
@@ -58,12 +58,12 @@ export class ConversionWorkload implements Workload {
     peer.machine.tap = (bytes) => void this.messages.push({ to: peer, bytes: bytes.slice() })
   }
 
-  look(members: readonly Peer[]): void {
+  observe(members: readonly Peer[]): void {
     this.machines.open(members)
     for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
     this.disks.update()
     const { cluster, judged } = this.stage
-    // What a lean machine stores is only passing through.
+    // A lean machine stores blocks only temporarily.
     const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
       const { cid } = write.block
@@ -91,7 +91,7 @@ export class ConversionWorkload implements Workload {
       .then((isTaken) => isTaken && this.snapshots.push(label))
   }
 
-  /** A directory is also edited while its program does not run. */
+  /** Makes one random edit. Users also edit a directory while the program is not running. */
   edit(peer: Peer): void {
     const { random, users, history } = this.stage
     const { role, disk } = this.machines.get(peer.name)
@@ -99,7 +99,7 @@ export class ConversionWorkload implements Workload {
     const [name, roll] = [`s${this.writes.length + 1}`, random.unit()]
     const isOnDisk = hasDirectory(role) && disk.checked > 0 && (!open || random.unit() < 0.85)
     if (role === 'holder' || !(isOnDisk || open)) return
-    // On a lean disk an edit could destroy the only copy of a version.
+    // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
     const path = short.replace(/[^/]+/g, (one) => `${mark}-${one}`)
     const did = (what: string): void => history.end(history.begin(peer.name, what))
@@ -116,7 +116,10 @@ export class ConversionWorkload implements Workload {
     })
   }
 
-  /** Only the first machine does it: two admins who are apart would make two private folders. True if it succeeded. */
+  /**
+   * Makes the folder private, and returns true on success. Only the first machine does this, since two partitioned
+   * admins would create two private folders.
+   */
   convert(): Promise<boolean> {
     return this.stage.users.call(this.stage.cluster.peers[0]!, 'makes the folder private', ({ folders }, options) =>
       folders.set(converted.name, { ...options, private: true }),

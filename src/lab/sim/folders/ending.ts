@@ -1,8 +1,10 @@
-// Judges the folder that every machine has in full: all disks have the same, every text that ever rested in it can be brought back,
-// and no machine has reported a change that its user did not make.
+// Checks a folder that every machine syncs in full: all disks have the same files, every text that the sync engine had
+// a chance to see can be restored, and no machine has reported a change that its user did not make.
+import { nameOf, parentOf } from '../../../folders/disk/index/file-index.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import { wantedBetween } from '../../../folders/map/differences.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import type { Wanted } from '../../../folders/types.ts'
 import type { Judged } from '../judged.ts'
 import { programOf } from '../peer/program.ts'
 import type { UserDisk } from './user-disk.ts'
@@ -37,28 +39,33 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
 }
 
 /**
- * The disk must have the state, and its status must say so. Of two names that a disk takes for one, it has one and reports the other.
- * `lost`: CIDs that a fault has taken from every machine.
+ * Lists the differences between a directory and the folder's state, and any error in the sync status. If the file
+ * system treats two names as equal, one must be written and the other reported as missing. A name that it refuses must
+ * be reported as missing too. If it ignores Unicode forms, directories that differ only in form must be merged. `lost`:
+ * CIDs that a fault has destroyed on every machine.
  */
 export async function differencesOf(
-  { state, disk }: OpenFolder,
-  { tree, foldsCase }: UserDisk,
+  { state, disk }: Pick<OpenFolder, 'state' | 'disk'>,
+  user: UserDisk,
   lost: ReadonlySet<string> = new Set(),
 ): Promise<string[]> {
-  const { missing, why } = disk.status()
+  const [{ missing, why }, { tree, files }] = [disk.status(), user]
   const [sentences, extra]: [string[], Set<string>] = [[], new Set(tree.keys())]
-  const collides = (path: string): boolean =>
-    foldsCase &&
-    tree
-      .keys()
-      .some((other) => `${path}/`.toLowerCase().startsWith(`${other}/`.toLowerCase()) && !path.startsWith(other))
+  const all = await Array.fromAsync(wantedBetween(state.nodes, undefined, state.state.top))
+  const isThere = ({ path, item }: Wanted): boolean =>
+    tree.get(user.normalized(path)) === (item?.type === 'folder' ? null : `${item?.cid}`)
+  const occupied = new Set(all.filter(isThere).map(({ path }) => files.keyOf(path)))
+  const unstorable = new Set<string>()
   let lacks = false
-  for await (const { path, item } of wantedBetween(state.nodes, undefined, state.state.top)) {
-    extra.delete(path)
-    if (tree.get(path) === (item?.type === 'folder' ? null : `${item?.cid}`)) continue
+  for (const wanted of all) {
+    const { path, item } = wanted
+    extra.delete(user.normalized(path))
+    if (isThere(wanted)) continue
     lacks = true
     const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
-    if (!collides(path) && !isLost) sentences.push(`${tree.has(path) ? 'has another' : 'lacks'} ${path}`)
+    if (occupied.has(files.keyOf(path)) || files.personality.refusalOf(nameOf(path)) || unstorable.has(parentOf(path)))
+      unstorable.add(path)
+    else if (!isLost) sentences.push(`${tree.has(user.normalized(path)) ? 'has another' : 'lacks'} ${path}`)
   }
   sentences.push(...extra.values().map((path) => `alone has ${path}`))
   if (lacks !== missing.files > 0 || why)

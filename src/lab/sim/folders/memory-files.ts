@@ -1,15 +1,16 @@
-// A user's files in memory, for tests and simulations, with the quirks of real disks. People change them by `put`, `rename` and `delete`;
-// a peer sees them through memory-process.ts. `losePower` forgets some of what was not synced: the last changes of names, and bytes,
-// as a journaling file system does.
+// An in-memory file system with the quirks of real disks, for tests and simulations. Users change it with `put`,
+// `rename` and `delete`; a peer uses memory-process.ts. `losePower` discards some unsynced names and content, as a
+// journaling file system does.
+
 import type { Clock } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
-import { folderOf, nameOf } from '../../../folders/disk/index/file-index.ts'
+import { fileIdOf } from '../../../content/files/system/file-id.ts'
+import type { FileStat, UserFiles } from '../../../folders/disk/fs/user-files.ts'
+import { nameOf, parentOf } from '../../../folders/disk/index/file-index.ts'
 import { type MemoryNode, type MemoryTree, processOf } from './memory-process.ts'
-import type { Seen, UserFiles } from '../../../folders/disk/fs/user-files.ts'
+import { FileIds, ideal, type Personality } from './personalities.ts'
 
-/** Times on a disk are no finer than this. */
-const tickMs = 4
 /** After this time a write is durable without a sync. */
 const writeBackMs = 30_000
 
@@ -46,46 +47,55 @@ export const fatDisk: Capabilities = {
 
 export class MemoryFiles implements MemoryTree {
   readonly capabilities: Capabilities
+  readonly personality: Personality
   readonly openFiles = new Set<string>()
   readonly sqliteLocks = new Set<string>()
   readonly notes = new Map<string, string | undefined>()
   readonly bindMounts = new Set<string>()
+  /** Called with each changed path. An empty path means that events were lost. */
   readonly watchers = new Set<(path: string) => void>()
   capacityBytes = Number.POSITIVE_INFINITY
   nameBytesMax = Number.POSITIVE_INFINITY
-  /** Asked for each change: the watcher does not hear of it. */
+  /** Called for each change; true drops its watcher event. */
   losesEvent: () => boolean = () => false
   /** What a sync acknowledges without making it durable. */
   liesAbout: 'nothing' | 'bytes' | 'bytes and names' = 'nothing'
   readonly #clock: Pick<Clock, 'nowMs'>
   /** By absolute path. Nodes are replaced, never changed. */
   #nodes: ReadonlyMap<string, MemoryNode> = new Map()
-  /** What may be found after a loss of power: as it was before each change since the last sync. */
+  /** The states that a power cut may restore: one from before each change since the last sync. */
   #unsynced: { nodes: ReadonlyMap<string, MemoryNode>; atMs: number }[] = []
   /** Bytes that are visible and not durable, with the time of their write. */
   #cached = new WeakMap<Uint8Array, number>()
-  #numbers = 0
+  readonly #ids: FileIds
+  readonly #keys = new Map<string, string>()
 
-  constructor({ clock, ...capabilities }: { clock: Pick<Clock, 'nowMs'> } & Partial<Capabilities>) {
+  constructor({
+    clock,
+    personality = ideal,
+    ...capabilities
+  }: { clock: Pick<Clock, 'nowMs'>; personality?: Personality } & Partial<Capabilities>) {
     this.#clock = clock
-    this.capabilities = { ...plainDisk, ...capabilities }
+    this.capabilities = { ...plainDisk, ...personality.capabilities, ...capabilities }
+    this.personality = personality
+    this.#ids = new FileIds(personality.fileIds)
   }
 
   get nodes(): ReadonlyMap<string, MemoryNode> {
     return this.#nodes
   }
 
-  /** Makes or changes a file as a person does: in place, and folders above it. */
+  /** Creates a file with its parent directories, or overwrites it in place. */
   put(path: string, bytes: Uint8Array, { mode = 0o644, kind = 'file' as 'file' | 'link' } = {}): void {
     this.makeFoldersAbove(path)
     const old = this.nodeAt(path)
     if (old?.kind === 'folder') this.delete(path)
-    const number = old?.kind === kind ? old.number : ++this.#numbers
+    const { id, bornMs } = old?.kind === kind ? old : this.#identity()
     this.#cached.set(bytes, this.#clock.nowMs())
-    this.#set(path, { kind, bytes, mode, ...this.#times(), number, device: this.deviceOf(path) })
+    this.#set(path, { kind, bytes, mode, ...this.#times(), id, bornMs, device: this.deviceOf(path) })
   }
 
-  /** As a write through a memory map: no time changes, and no event is sent. */
+  /** Simulates a write through a memory map, which changes no timestamp and sends no event. */
   putUnseen(path: string, bytes: Uint8Array): void {
     this.#nodes = new Map(this.#nodes).set(this.#spelt(path), { ...this.nodeAt(path)!, bytes })
   }
@@ -97,12 +107,12 @@ export class MemoryFiles implements MemoryTree {
       mode: 0o755,
       ...this.#times(),
       device,
-      number: ++this.#numbers,
+      ...this.#identity(),
     })
   }
 
   makeFoldersAbove(path: string): void {
-    const folder = folderOf(path)
+    const folder = parentOf(path)
     if (folder === '' || this.nodeAt(folder)) return
     this.makeFoldersAbove(folder)
     this.makeFolder(folder)
@@ -113,24 +123,25 @@ export class MemoryFiles implements MemoryTree {
     this.#set(path, { ...node, ...this.#times(), mode: mode ?? node.mode, mtimeMs: mtimeMs ?? node.mtimeMs })
   }
 
-  /** Removes what is at and below a path. */
+  /** Removes a path recursively. */
   delete(given: string): void {
     const path = this.#spelt(given)
     this.#change(new Map([...this.#nodes].filter(([other]) => !isWithin(other, path))), [path])
   }
 
-  /** Gives a file, or a folder with all in it, another name. It replaces what has that name. */
+  /** Renames a file or directory, replacing the target. */
   rename(source: string, target: string): void {
     const [from, replaced, to] = [this.#spelt(source), this.#spelt(target), this.#newPath(target)]
     const { changedMs } = this.#times()
+    const moved = this.personality.fileIds === 'positional' ? { id: this.#identity().id } : {}
     const renamed = [...this.#nodes].flatMap(([path, node]): [string, MemoryNode][] => {
       if (!isWithin(path, from)) return isWithin(path, replaced) ? [] : [[path, node]]
-      return [[to + path.slice(from.length), path === from ? { ...node, changedMs } : node]]
+      return [[to + path.slice(from.length), path === from ? { ...node, ...moved, changedMs } : node]]
     })
     this.#change(new Map(renamed), [from, to])
   }
 
-  /** Swaps what is at two paths, in one change. */
+  /** Swaps the entries at two paths atomically. */
   exchange(first: string, second: string): void {
     const [a, b] = [this.#spelt(first), this.#spelt(second)]
     const { changedMs } = this.#times()
@@ -142,7 +153,7 @@ export class MemoryFiles implements MemoryTree {
     this.#change(new Map(swapped), [a, b])
   }
 
-  /** Takes away the disk that is mounted at a path; an empty folder is left, or nothing. The returned function brings it back. */
+  /** Unmounts the disk at a path, leaving an empty directory if `leaves`. Returns a function that mounts it again. */
   unmount(path: string, { leaves = true } = {}): () => void {
     const hidden = [...this.#nodes].filter(([other]) => isWithin(other, path))
     const isBound = this.bindMounts.delete(path)
@@ -159,29 +170,34 @@ export class MemoryFiles implements MemoryTree {
     return this.#nodes.get(this.#spelt(path))
   }
 
-  seenAt(path: string): Seen | undefined {
+  statAt(path: string): FileStat | undefined {
     const node = this.nodeAt(path)
     if (!node) return undefined
     const { modes, timeStepMs, earliestMs, stableInodes, birthTimes } = this.capabilities
-    const { kind, number, device } = node
+    const { kind, id, bornMs, device } = node
     const mtimeMs = Math.max(earliestMs, node.mtimeMs - (node.mtimeMs % timeStepMs))
-    const seen = {
+    const common = {
       kind,
       sizeBytes: node.bytes.byteLength,
       mode: modes ? node.mode : 0o777,
       mtimeMs,
       device,
-      inode: number,
+      inode: fileIdOf(id),
     }
     if (kind === 'folder')
-      return { ...seen, mark: `${number}`, changedMs: 0, directoryChangedMs: node.changedMs, isMarkWeak: !birthTimes }
+      return {
+        ...common,
+        fingerprint: `${Number(id)} ${birthTimes ? bornMs : '-'}`,
+        changedMs: 0,
+        directoryChangedMs: node.changedMs,
+        isFingerprintWeak: !birthTimes,
+      }
     // FAT has no change time.
     return {
-      ...seen,
-      // No number is used twice.
-      bornMs: birthTimes ? 0 : undefined,
-      mark: `${stableInodes ? number : '-'} ${mtimeMs}`,
-      changedMs: timeStepMs > 1 ? mtimeMs : node.changedMs,
+      ...common,
+      bornMs: birthTimes ? bornMs : undefined,
+      fingerprint: `${stableInodes ? Number(id) : '-'} ${mtimeMs}`,
+      changedMs: timeStepMs > 1 && !modes ? mtimeMs : node.changedMs - (node.changedMs % timeStepMs),
     }
   }
 
@@ -192,10 +208,10 @@ export class MemoryFiles implements MemoryTree {
 
   namesIn(given: string): string[] {
     const folder = this.#spelt(given)
-    return [...this.#nodes.keys()].filter((path) => folderOf(path) === folder).map(nameOf)
+    return [...this.#nodes.keys()].filter((path) => parentOf(path) === folder).map(nameOf)
   }
 
-  /** Absolute paths of all files and links below a folder, sorted. */
+  /** Absolute paths of all files and links below a directory, sorted. */
   filesBelow(folder: string): string[] {
     return [...this.#nodes]
       .flatMap(([path, { kind }]) => (kind !== 'folder' && path.startsWith(`${folder}/`) ? [path] : []))
@@ -203,7 +219,7 @@ export class MemoryFiles implements MemoryTree {
   }
 
   deviceOf(path: string): number {
-    return this.nodeAt(folderOf(path))?.device ?? 1
+    return this.nodeAt(parentOf(path))?.device ?? 1
   }
 
   /** Makes all names durable, and the bytes of one file. */
@@ -218,15 +234,16 @@ export class MemoryFiles implements MemoryTree {
     const states = [...this.#unsynced.filter(({ atMs }) => isRecent(atMs)).map(({ nodes }) => nodes), this.#nodes]
     const after = (node: MemoryNode): MemoryNode => {
       const { kind, bytes } = node
-      const number = this.capabilities.stableInodes ? node.number : ++this.#numbers
-      if (kind !== 'file' || !isRecent(this.#cached.get(bytes))) return { ...node, number }
+      const isKept = this.capabilities.stableInodes || this.personality.fileIds !== 'counted'
+      const { id } = isKept ? node : this.#identity()
+      if (kind !== 'file' || !isRecent(this.#cached.get(bytes))) return { ...node, id }
       const remnants = [
         bytes,
         new Uint8Array(0),
         new Uint8Array(bytes.byteLength),
         bytes.slice(0, bytes.byteLength >> 1),
       ]
-      return { ...node, number, bytes: remnants[Math.floor(random.unit() * remnants.length)]! }
+      return { ...node, id, bytes: remnants[Math.floor(random.unit() * remnants.length)]! }
     }
     this.#nodes = new Map(
       Array.from(states[Math.floor(random.unit() * states.length)]!, ([path, node]) => [path, after(node)]),
@@ -250,24 +267,49 @@ export class MemoryFiles implements MemoryTree {
     return processOf(this, gate)
   }
 
-  /** The path under which the disk has it, or would have it. */
+  /** A key that is equal for all spellings that this disk treats as one path. */
+  keyOf(path: string): string {
+    if (!this.#keys.has(path)) {
+      const { foldsCase, unicode } = this.capabilities
+      const formed = unicode === 'distinct' ? path : path.normalize('NFD')
+      this.#keys.set(path, foldsCase ? (this.personality.foldCase?.(formed) ?? formed.toLowerCase()) : formed)
+    }
+    return this.#keys.get(path)!
+  }
+
+  /** The error code with which this disk refuses a name. */
+  refusalOf(name: string): string | undefined {
+    return Buffer.byteLength(name) > this.nameBytesMax ? 'ENAMETOOLONG' : this.personality.refusalOf(name)
+  }
+
+  /** True if an open file at or below a path keeps others from using it. */
+  isLocked(path: string): boolean {
+    if (!this.personality.locksOpenFiles) return false
+    return this.openFiles.values().some((open) => isWithin(this.keyOf(open), this.keyOf(path)))
+  }
+
+  #identity(): Pick<MemoryNode, 'id' | 'bornMs'> {
+    return {
+      id: this.#ids.next(this.#nodes.values()),
+      bornMs: this.personality === ideal ? 0 : this.#times().changedMs,
+    }
+  }
+
+  /** The spelling under which the disk stores, or would store, a path. */
   #spelt(path: string): string {
     const { foldsCase, unicode } = this.capabilities
     if (path === '' || this.#nodes.has(path) || (!foldsCase && unicode === 'distinct')) return path
-    const keyOf = (each: string): string => {
-      const cased = foldsCase ? each.toLowerCase() : each
-      return unicode === 'distinct' ? cased : cased.normalize()
-    }
-    const key = keyOf(path)
-    return this.#nodes.keys().find((other) => keyOf(other) === key) ?? this.#newPath(path)
+    const key = this.keyOf(path)
+    return this.#nodes.keys().find((other) => this.keyOf(other) === key) ?? this.#newPath(path)
   }
 
   #newPath(path: string): string {
     const name = this.capabilities.unicode === 'rewritten' ? nameOf(path).normalize('NFD') : nameOf(path)
-    return `${this.#spelt(folderOf(path))}/${name}`
+    return `${this.#spelt(parentOf(path))}/${name}`
   }
 
   #times(): Pick<MemoryNode, 'mtimeMs' | 'changedMs'> {
+    const { tickMs } = this.personality
     const timeMs = Math.floor(this.#clock.nowMs() / tickMs) * tickMs
     return { mtimeMs: timeMs, changedMs: timeMs }
   }
@@ -279,13 +321,17 @@ export class MemoryFiles implements MemoryTree {
 
   #change(nodes: Map<string, MemoryNode>, paths: readonly string[]): void {
     for (const path of paths) {
-      const parent = nodes.get(folderOf(path))
+      const parent = nodes.get(parentOf(path))
       if (parent && nodes.has(path) !== this.#nodes.has(path))
-        nodes.set(folderOf(path), { ...parent, ...this.#times() })
+        nodes.set(parentOf(path), { ...parent, ...this.#times() })
     }
     this.#unsynced.push({ nodes: this.#nodes, atMs: this.#clock.nowMs() })
     this.#nodes = nodes
-    for (const path of paths) if (!this.losesEvent()) for (const watcher of this.watchers) watcher(path)
+    for (const path of paths) {
+      const isLost = this.losesEvent()
+      if (!isLost || this.personality.reportsLostEvents)
+        for (const watcher of this.watchers) watcher(isLost ? '' : path)
+    }
   }
 }
 

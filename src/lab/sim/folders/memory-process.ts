@@ -1,5 +1,6 @@
-// The `UserFiles` port over files in memory, as one process of an ordinary user has it. Every change passes a gate, where a test or a
-// simulation may delay or end that process.
+// Implements the `UserFiles` port on in-memory files, for one unprivileged process. Every change first awaits a `gate`
+// callback, with which a test or a simulation can delay or kill that process.
+
 import type { AddRun } from '../../../content/files/add/add-file.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
@@ -8,8 +9,9 @@ import type { Attributes } from '../../../content/files/system/disk.ts'
 import { FileLayout } from '../../../content/files/unixfs/layout.ts'
 import type { Part } from '../../../content/files/unixfs/unixfs.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
-import { folderOf } from '../../../folders/disk/index/file-index.ts'
-import type { Seen, UserFiles } from '../../../folders/disk/fs/user-files.ts'
+import type { FileStat, UserFiles } from '../../../folders/disk/fs/user-files.ts'
+import { nameOf, parentOf } from '../../../folders/disk/index/file-index.ts'
+import type { Personality } from './personalities.ts'
 
 export interface MemoryNode {
   kind: 'file' | 'link' | 'folder'
@@ -17,7 +19,8 @@ export interface MemoryNode {
   mode: number
   mtimeMs: number
   changedMs: number
-  number: number
+  bornMs: number
+  id: bigint
   device: number
 }
 
@@ -25,8 +28,7 @@ export interface MemoryNode {
 export interface MemoryTree {
   readonly capabilities: Capabilities
   readonly capacityBytes: number
-  /** Only a process is held to it. */
-  readonly nameBytesMax: number
+  readonly personality: Personality
   readonly notes: Map<string, string | undefined>
   /** Paths that a program has open for writing. */
   readonly openFiles: ReadonlySet<string>
@@ -34,8 +36,12 @@ export interface MemoryTree {
   readonly bindMounts: ReadonlySet<string>
   readonly watchers: Set<(path: string) => void>
   readonly nodes: ReadonlyMap<string, MemoryNode>
+  /** The error code for an invalid name. Like `isLocked`, it is enforced only for calls through `UserFiles`. */
+  refusalOf(name: string): string | undefined
+  isLocked(path: string): boolean
+  keyOf(path: string): string
   nodeAt(path: string): MemoryNode | undefined
-  seenAt(path: string): Seen | undefined
+  statAt(path: string): FileStat | undefined
   namesIn(folder: string): string[]
   deviceOf(path: string): number
   put(path: string, bytes: Uint8Array, options?: { mode?: number; kind?: 'file' | 'link' }): void
@@ -58,23 +64,25 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     capabilities: async () => tree.capabilities,
     exchange: async (a, b) => {
       await gate()
-      const isPossible = tree.nodeAt(a) !== undefined && tree.nodeAt(a)?.device === tree.nodeAt(b)?.device
+      const isPossible =
+        tree.personality.exchanges && tree.nodeAt(a) !== undefined && tree.nodeAt(a)?.device === tree.nodeAt(b)?.device
       if (isPossible) tree.exchange(a, b)
       return isPossible
     },
     mountPoints: async () => new Set(tree.bindMounts),
-    inUse: async (paths) => tree.openFiles.intersection(new Set(paths)),
+    inUse: async (paths) =>
+      new Set(paths.filter((path) => tree.openFiles.values().some((open) => tree.keyOf(open) === tree.keyOf(path)))),
     lockedBySqlite: async (paths) => tree.sqliteLocks.intersection(new Set(paths)),
     hasExtendedAttributes: async () => false,
     inherit: async () => [],
     note: async (path, name) => tree.notes.get(`${path}\0${name}`),
     setNote: async (path, name, text) => void tree.notes.set(`${path}\0${name}`, text),
-    look: async (path) => {
+    stat: async (path) => {
       const refusal = nameRefusal(tree, path)
       if (refusal) throw refusal
-      return tree.seenAt(path)
+      return tree.statAt(path)
     },
-    lookAll: async (paths) => paths.map((path) => nameRefusal(tree, path) ?? tree.seenAt(path)),
+    statAll: async (paths) => paths.map((path) => nameRefusal(tree, path) ?? tree.statAt(path)),
     list: async (folder) => {
       need(tree, folder, 'folder')
       return { names: tree.namesIn(folder), misnamed: [] }
@@ -90,11 +98,13 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     readLink: async (path) => need(tree, path).bytes,
     add: (run, path) => add(tree, run, path),
     addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(() => undefined))),
-    watch: (folder, tell) => {
-      // Of this very one, whatever is at its path later.
-      const number = tree.nodeAt(folder)?.number
+    watch: (folder, onChange) => {
+      // A watcher stays with its inode, even if another directory takes the path.
+      const id = tree.nodeAt(folder)?.id
       const watcher = (path: string): void => {
-        if (path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.number === number) tell(path.slice(folder.length + 1))
+        if (path === '') onChange(undefined)
+        else if (path.startsWith(`${folder}/`) && tree.nodeAt(folder)?.id === id)
+          onChange(path.slice(folder.length + 1))
       }
       tree.watchers.add(watcher)
       return { isStarting: false, close: () => tree.watchers.delete(watcher) }
@@ -110,7 +120,7 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
     requireWritable(tree, path)
     const usedBytes = tree.nodes.values().reduce((sum, node) => sum + node.bytes.byteLength, bytes.byteLength)
     if (usedBytes > tree.capacityBytes) throw new FilesError('DISK_FULL', 'the disk is full')
-    const temporary = `${folderOf(path)}/.new.potluck-1-${String(++count).padStart(16, '0')}`
+    const temporary = `${parentOf(path)}/.new.potluck-1-${String(++count).padStart(16, '0')}`
     tree.put(temporary, new Uint8Array(bytes))
     tree.setAttributes(temporary, attributes)
     underWay.add(temporary)
@@ -155,7 +165,10 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
   const change = async (paths: string[], possible: () => unknown, act: () => void): Promise<boolean> => {
     await gate()
     if (!possible()) return false
-    for (const path of paths) requireWritable(tree, path)
+    for (const path of paths) {
+      requireWritable(tree, path)
+      requireUnlocked(tree, path)
+    }
     act()
     return true
   }
@@ -169,11 +182,11 @@ function naming(tree: MemoryTree, gate: Gate): Naming {
   return {
     move,
     moveAll: async (moves) => {
-      const moved: (Seen | null | undefined | Error)[] = []
+      const moved: (FileStat | null | undefined | Error)[] = []
       for (const { from, to } of moves)
         moved.push(
           await move(from, to).then(
-            (isMoved) => (isMoved ? (tree.seenAt(to) ?? null) : undefined),
+            (isMoved) => (isMoved ? (tree.statAt(to) ?? null) : undefined),
             (error: Error) => error,
           ),
         )
@@ -229,21 +242,31 @@ function need(tree: MemoryTree, path: string, kind?: MemoryNode['kind']): Memory
   const node = tree.nodeAt(path)
   if (!node || (kind && node.kind !== kind))
     throw new FilesError('NOT_FOUND_PATH', `there is no ${kind ?? 'entry'} '${path}'`)
+  if (kind === 'file') requireUnlocked(tree, path)
   return node
 }
 
-/** As on Linux, a missing directory above the name hides that it is too long. */
+/** The error for a name that is too long. As on Linux, there is none if the parent directory is missing. */
 function nameRefusal(tree: MemoryTree, path: string): Error | undefined {
-  if (Buffer.byteLength(path) <= tree.nameBytesMax) return undefined
+  if (tree.refusalOf(path) !== 'ENAMETOOLONG') return undefined
   const names = path.split('/')
-  const at = names.findIndex((name) => Buffer.byteLength(name) > tree.nameBytesMax)
+  const at = names.findIndex((name) => tree.refusalOf(name) === 'ENAMETOOLONG')
   if (at < 0 || !tree.nodeAt(names.slice(0, at).join('/'))) return undefined
-  return diskError(Object.assign(new Error('name too long'), { code: 'ENAMETOOLONG' }), 'use', path)
+  return systemError('ENAMETOOLONG', path)
+}
+
+function systemError(code: string, path: string): Error {
+  return diskError(Object.assign(new Error(code), { code }), 'use', path)
+}
+
+function requireUnlocked(tree: MemoryTree, path: string): void {
+  if (tree.isLocked(path)) throw systemError('EBUSY', path)
 }
 
 function requireWritable(tree: MemoryTree, path: string): void {
-  const refusal = nameRefusal(tree, path)
+  const code = tree.refusalOf(nameOf(path))
+  const refusal = nameRefusal(tree, path) ?? (code === 'EINVAL' && systemError(code, path))
   if (refusal) throw refusal
-  if (!(need(tree, folderOf(path), 'folder').mode & 0o200) && tree.capabilities.modes)
+  if (!(need(tree, parentOf(path), 'folder').mode & 0o200) && tree.capabilities.modes)
     throw new FilesError('PERMISSION', `the directory of '${path}' is read-only`)
 }

@@ -1,83 +1,100 @@
-// The disk of a simulated machine's user, which stays when the machine crashes. The real folder code runs on it. Each disk has the quirks
-// of a real file system, and remembers what its user did, so that every change that the program reports can be checked against that.
+// A simulated user's disk, which survives crashes of its machine and has the quirks of a real file system. The real
+// sync engine runs on it. Each change that the engine reports to the folder's state is checked against a record of the
+// user's actions.
 
 import { sleep } from '../../../base/clock.ts'
 import type { Random } from '../../../base/random.ts'
 import { Block, codecs } from '../../../core/block.ts'
-import { isOutOfTheWay } from '../../../folders/disk/apply/aside-places.ts'
+import { isAsidePath } from '../../../folders/disk/apply/aside-places.ts'
 import { Disk } from '../../../folders/disk/disk.ts'
-import { folderOf } from '../../../folders/disk/index/file-index.ts'
-import { fatDisk, MemoryFiles } from './memory-files.ts'
+import { parentOf } from '../../../folders/disk/index/file-index.ts'
 import type { DiskDeps } from '../../../folders/disk/parts.ts'
 import type { DiskOptions, Edit, FolderDisk, FolderState } from '../../../folders/types.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { fork, pick } from '../random.ts'
+import { MemoryFiles } from './memory-files.ts'
+import { ideal, type PersonalityName, personalities } from './personalities.ts'
 
 export const sharedPath = '/shared'
 const home = '/home'
 
-const fileSystems = {
-  ext4: {},
-  exFAT: fatDisk,
-  'HFS+': { foldsCase: true, unicode: 'rewritten' },
-  FUSE: { remote: true, stableInodes: false, birthTimes: false },
-} as const
+/** The file systems to choose from. Repeated ones are twice as likely. */
+const drawn: PersonalityName[] = ['ext4', 'ext4', 'APFS', 'APFS', 'NTFS', 'NTFS', 'exFAT', 'exFAT', 'HFS+', 'FUSE']
+
+type Ports = Pick<MachinePorts, 'clock' | 'random' | 'log'>
+
+interface UserDiskOptions {
+  /** The disk loses no events and honors syncs. Its file system is `ideal` unless `personality` is given. */
+  isPlain?: boolean
+  personality?: PersonalityName | undefined
+  root?: string
+}
 
 /** What the users of all machines have written, by CID. `isPrivate`: with mode 0600. */
 export type Writings = Map<string, { text: string; isPrivate: boolean }>
 
 export class UserDisk {
-  /** The directory of its folder. */
+  /** The path of the shared directory. */
   readonly root: string
+  readonly personality: PersonalityName | undefined
   readonly description: string
-  /** Texts that must be in the folder or its versions: all but those that the user destroyed before they were reported. */
+  /**
+   * Texts that must be in the folder or its versions: all but those that the user destroyed before they were reported.
+   */
   readonly owed = new Set<string>()
   /** Reported changes that the user did not make. */
   readonly inventions: string[] = []
   /** How many reported changes were checked. */
   checked = 0
-  /** Called before the program reports edits. What it returns gets their tags. */
+  /** Called before the program reports edits. The returned callback then receives the files' new version tags. */
   onEdits: ((state: FolderState, edits: readonly Edit[]) => Promise<(tags: (string | undefined)[]) => void>) | undefined
   readonly #files: MemoryFiles
   readonly #random: Random
   readonly #writings: Writings
   readonly #reported = new Set<string>()
-  /** The paths that the user has vacated, and as `path text` those that were filled. */
+  /** The user's actions: `path` for a removal, and `path cid` for a write. */
   readonly #done = new Set<string>()
-  #ports: MachinePorts
+  #ports: Ports
 
-  /** `isPlain`: ext4 that loses no events and does not lie. */
-  constructor(ports: MachinePorts, writings: Writings, { isPlain = false, root = sharedPath } = {}) {
+  constructor(
+    ports: Ports,
+    writings: Writings,
+    { isPlain = false, personality, root = sharedPath }: UserDiskOptions = {},
+  ) {
     this.root = root
     const random = fork(ports.random)
     this.#random = random
     this.#ports = ports
     this.#writings = writings
-    const [type, quirks] = pick(random, Object.entries(fileSystems).slice(0, isPlain ? 1 : undefined))
+    this.personality = personality ?? pick(random, isPlain ? [undefined] : drawn)
     const lostShare = isPlain ? 0 : pick(random, [0, 0, 0.3, 1])
-    this.#files = new MemoryFiles({ clock: { nowMs: () => this.#ports.clock.nowMs() }, ...quirks })
+    this.#files = new MemoryFiles({
+      clock: { nowMs: () => this.#ports.clock.nowMs() },
+      personality: this.personality ? personalities[this.personality] : ideal,
+    })
     this.#files.losesEvent = () => random.unit() < lostShare
     this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
     this.#files.makeFolder(home, pick(random, [1, 2]))
-    // A disk without birth times is recognized by its files. No user touches this one.
+    // Without birth times, the sync engine recognizes a disk by its files. No user action changes this file.
     this.write('keep', `keep ${root}`, { isPrivate: false })
-    this.description = `${type}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
+    this.description = `${this.personality ?? 'an ideal disk'}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
   }
 
   get files(): MemoryFiles {
     return this.#files
   }
 
-  get foldsCase(): boolean {
-    return this.#files.capabilities.foldsCase
+  /** In NFC if this disk treats the Unicode forms of a name as one. */
+  normalized(path: string): string {
+    return this.#files.capabilities.unicode === 'distinct' ? path : path.normalize()
   }
 
-  /** The CID of each file, and null for each directory. */
+  /** The CID of each file, and null for each directory, by `normalized` path. */
   get tree(): Map<string, string | null> {
-    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${this.root}/`) && !isOutOfTheWay(path))
+    const entries = [...this.#files.nodes].filter(([path]) => path.startsWith(`${this.root}/`) && !isAsidePath(path))
     return new Map(
       entries.map(([path, { kind, bytes }]) => [
-        path.slice(this.root.length + 1).normalize(),
+        this.normalized(path.slice(this.root.length + 1)),
         kind === 'folder' ? null : cidOf(bytes),
       ]),
     )
@@ -90,38 +107,47 @@ export class UserDisk {
     return new Map(files.map(([path, cid]) => [cid!, path]))
   }
 
-  /** Only the program's writes fail. */
+  /** A full disk fails only the program's writes, not the user's. */
   set isFull(isFull: boolean) {
     this.#files.capacityBytes = isFull ? 0 : Number.POSITIVE_INFINITY
   }
 
-  /** Takes an absolute path. */
+  /** The content of the file at an absolute path. */
   bytesAt(path: string): Uint8Array | undefined {
     return this.#files.bytesAt(path)
   }
 
-  /** The machine has been started. */
+  /** Connects the disk to the machine's clock and power supply. Call this at each start of its program. */
   attach(ports: MachinePorts): void {
     this.#ports = ports
     this.#files.watchers.clear()
     ports.onPowerLoss(() => this.#files.losePower(this.#random))
   }
 
-  write(path: string, text: string, { isPrivate }: { isPrivate: boolean }): boolean {
-    if (!this.#mayHoldFile(path)) return false
+  write(
+    path: string,
+    text: string,
+    { isPrivate, mtimeMs }: { isPrivate: boolean; mtimeMs?: number | undefined },
+  ): boolean {
+    if (!this.#mayCreate(path) || this.#files.nodeAt(this.#at(path))?.kind === 'folder') return false
     const bytes = Buffer.from(text)
     this.#writings.set(cidOf(bytes), { text, isPrivate: isPrivate && this.#files.capabilities.modes })
-    this.#act(path, () => this.#files.put(this.#at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 }))
+    this.#act(path, () => {
+      this.#files.put(this.#at(path), bytes, { mode: isPrivate ? 0o600 : 0o644 })
+      if (mtimeMs !== undefined) this.#files.setAttributes(this.#at(path), { mtimeMs })
+    })
     this.owed.add(text)
     return true
   }
 
   rename(from: string, to: string): boolean {
     const [node, target] = [from, to].map((path) => this.#files.nodeAt(this.#at(path)))
-    if (!node || `${to}/`.startsWith(`${from}/`) || !this.#mayHoldFile(to) || (node.kind === 'folder' && target))
-      return false
-    const moved = [...this.tree].filter(([path]) => `${path}/`.toLowerCase().startsWith(`${from}/`.toLowerCase()))
-    // Whoever renames the remnant of a crash has made it a file of their own.
+    const isBelow = (path: string): boolean => this.#files.keyOf(path).startsWith(this.#files.keyOf(`${from}/`))
+    if (!node || from === to || isBelow(to) || !this.#mayCreate(to)) return false
+    if (target && target !== node && [node.kind, target.kind].includes('folder')) return false
+    if ([from, to].some((path) => this.#files.isLocked(this.#at(path)))) return false
+    const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
+    // Skip files that a power cut has damaged, since renaming one would make it the user's own file.
     if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
     this.#act(to, () => {
       this.#files.makeFoldersAbove(this.#at(to))
@@ -130,14 +156,14 @@ export class UserDisk {
     return true
   }
 
-  /** With all that is in it. */
+  /** Removes a path recursively. */
   remove(path: string): boolean {
-    if (!this.#files.nodeAt(this.#at(path))) return false
+    if (!this.#files.nodeAt(this.#at(path)) || this.#files.isLocked(this.#at(path))) return false
     this.#act(path, () => this.#files.delete(this.#at(path)))
     return true
   }
 
-  /** Returns a function that puts the disk back to how it is now. What the program had not reported is then lost by the user. */
+  /** Returns a function that restores the disk's current state. After that, unreported texts are no longer `owed`. */
   snapshot(): () => void {
     const restore = this.#files.snapshot()
     return () => {
@@ -157,18 +183,22 @@ export class UserDisk {
       for (const one of edits) this.#check(one)
       return tags
     }
-    // The clock of a machine that has crashed stands still.
+    // Each change waits for a timer, so none completes after a crash has stopped the clock.
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
     // A change that the program has not seen yet moves with a directory that it renames.
     const rename: typeof files.rename = (from, to) => {
-      const [before, after] = [from, to].map((path) => `${path.slice(this.root.length + 1)}/`) as [string, string]
+      const [before, after] = [from, to].map((path) => `${this.normalized(path.slice(this.root.length + 1))}/`) as [
+        string,
+        string,
+      ]
       for (const done of [...this.#done]) if (done.startsWith(before)) this.#done.add(after + done.slice(before.length))
       return files.rename(from, to)
     }
     return await Disk.open({ ...deps, files: { ...files, rename }, home, asides: home, clock, random, log }, options)
   }
 
-  #check({ path, now, copyOfMs }: Edit): void {
+  #check({ path: stored, now, copyOfMs }: Edit): void {
+    const path = this.normalized(stored)
     if (now?.type === 'folder') return
     this.checked++
     if (!now) {
@@ -185,7 +215,7 @@ export class UserDisk {
       this.inventions.push(`mode ${now.mode.toString(8)} of '${written.text}' at ${path}`)
   }
 
-  /** What users do is durable at once: a file that a power cut damages is always one that the program wrote. */
+  /** Applies and records a user's change. It is durable at once, so a power cut damages only the program's writes. */
   #act(path: string, change: () => void): void {
     const before = this.tree
     change()
@@ -207,10 +237,10 @@ export class UserDisk {
     return `${this.root}/${path}`
   }
 
-  #mayHoldFile(path: string): boolean {
-    for (let above = folderOf(path); above !== ''; above = folderOf(above))
+  #mayCreate(path: string): boolean {
+    for (let above = parentOf(path); above !== ''; above = parentOf(above))
       if (this.#files.nodeAt(this.#at(above))?.kind === 'file') return false
-    return this.#files.nodeAt(this.#at(path))?.kind !== 'folder'
+    return !path.split('/').some((name) => this.#files.personality.refusalOf(name))
   }
 }
 

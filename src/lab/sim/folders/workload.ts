@@ -1,32 +1,32 @@
-// Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their disks have
-// the quirks of several file systems.
-import { Machines } from '../peer/machines.ts'
+// Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their
+// disks have the quirks of several file systems.
+import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 
 const folder = { name: 'edited', root: '/edited' }
-const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u00e9']
+const paths = ['a', 'b', 'c.txt', 'd', 'd/a', 'd/b.txt', 'd/e/a', 'E', 'e', '\u00e9', 'e\u0301']
 
 export class DisksWorkload implements Workload {
   readonly stage: Stage
-  readonly machines: Machines
+  readonly machines: FolderMachines
   readonly #accepting = new Set<PeerProgram>()
   #written = 0
 
   constructor(stage: Stage) {
     this.stage = stage
-    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'], hasQuirks: true })
+    this.machines = new FolderMachines(fork(stage.random), { folder, roles: ['whole'], hasQuirks: true })
   }
 
   prepare(first: Peer): Promise<void> {
     return programOf(first).share(folder, 'whole', 365 * dayMs)
   }
 
-  look(members: readonly Peer[]): void {
+  observe(members: readonly Peer[]): void {
     this.machines.open(members)
-    // Users write before the folder is open, and want to keep those files.
+    // Accept held files: users wrote them before the folder was open, and want to keep them.
     for (const program of members.map(programOf)) {
       if (!program.folderOf(folder)?.disk.status().held || this.#accepting.has(program)) continue
       this.#accepting.add(program)

@@ -1,5 +1,5 @@
-// Compares a folder with the checker's record of its versions: each that is owed is listed and readable on every machine, what
-// nobody has replaced is current, and a restore to a version's time brings it back.
+// Compares a folder with the checker's record of its versions. Every version that must be retained is listed and
+// readable, a version that was never replaced is current, and restoring to a version's time brings it back.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
@@ -11,15 +11,15 @@ import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import type { Peer } from '../peer/program.ts'
 import { pick } from '../random.ts'
-import type { Shared } from './record.ts'
+import type { SharedVersion } from './record.ts'
 import type { HistoryView } from './view.ts'
 
 const finalRestores = 4
 
-const isEntryOf = ({ cid }: Shared, { item }: Entry): boolean => item.type === 'file' && item.cid.equals(cid)
-export const isCurrentIn = (row: Row | undefined, one: Shared): boolean =>
+const isEntryOf = ({ cid }: SharedVersion, { item }: Entry): boolean => item.type === 'file' && item.cid.equals(cid)
+export const isCurrentIn = (row: Row | undefined, one: SharedVersion): boolean =>
   row?.live.some((entry) => isEntryOf(one, entry)) === true
-const named = ({ text, path }: Shared): string => `'${text}' of ${path}`
+const named = ({ text, path }: SharedVersion): string => `'${text}' of ${path}`
 
 const endOf = (version: Version | undefined): string =>
   version ? `it was ended by ${version.by ? keyOfDot(version.by) : 'a merge'}` : 'it has no version'
@@ -60,7 +60,7 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
   const onDisk = new Set(machines.get(judge.name).disk.tree.values())
   for (const one of record.all.filter((one) => record.isOwed(one, realMs))) {
     const { live = [], past = [] } = (await rowOf(folder.state, one.path)) ?? {}
-    // An edit follows its version to a conflict name.
+    // Also search the disk: an edit of a version that became a conflict copy ends up under the copy's name.
     const isLive = live.some((entry) => isEntryOf(one, entry)) || onDisk.has(`${one.cid}`)
     if (!one.endedMs)
       judged.check(
@@ -83,7 +83,7 @@ export async function checkRestores(view: HistoryView, judged: Judged): Promise<
     await restoreAndCheck(view, pick(view.stage.random, usersOf(view)), judged, { isHealed: true })
 }
 
-/** Restores a file to the time of a random version. Until all is healed the restore may fail, but not give something else. */
+/** Restores a file to the time of a random version. During faults that may fail, but never restore wrong content. */
 export async function restoreAndCheck(
   view: HistoryView,
   peer: Peer,
@@ -92,8 +92,8 @@ export async function restoreAndCheck(
 ): Promise<void> {
   const { record, stage } = view
   const folder = view.folderAt(peer)
-  // A version that a slower clock has ended was current at no time.
-  const isTimed = (one: Shared): boolean =>
+  // If a machine with a slower clock replaced a version, there may be no time at which it was current.
+  const isTimed = (one: SharedVersion): boolean =>
     !one.wasRolledBack && !record.hasExpired(one, view.realMs) && one.atMs < one.untilMs && !record.isAmbiguous(one)
   const known = record.all.filter((one) => folder && hasSeen(folder.state.state.vector, one.dot) && isTimed(one))
   if (!folder || known.length === 0) return
@@ -108,13 +108,22 @@ export async function restoreAndCheck(
     ]
     record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
     const [changes, began] = [record.changes.get(path), view.momentAt(peer)]
-    const restoring = folders.restore(folder.options.name, one.atMs, { ...options, file: path })
+    // On a slow disk, a concurrent version can be written between this one's time and the end of its commit.
+    const entries = [...(before?.live ?? []), ...(before?.past ?? [])]
+    const listedMs =
+      entries.find(({ dot }) => dot.writer === one.dot.writer && dot.count === one.dot.count)?.atMs ?? one.atMs
+    const isOvertaken = entries.some(({ atMs }) => atMs > listedMs && atMs <= one.atMs)
+    const restoring = folders.restore(folder.options.name, isOvertaken ? listedMs : one.atMs, {
+      ...options,
+      file: path,
+    })
     const failure = await restoring.then(() => undefined, sentenceOf)
     const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
       machineOf({ writer }) === peer.name || hasSeen(vector, { writer, count })
     const isAlone = changes === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
-    // It has also replaced what arrived meanwhile.
-    const hasArrived = ({ dot }: Shared): boolean => !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
+    // The restore has also replaced the versions that arrived while it ran.
+    const hasArrived = ({ dot }: SharedVersion): boolean =>
+      !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
     record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), {
       ...view.momentAt(peer),
       clockMs: began.clockMs,

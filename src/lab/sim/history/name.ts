@@ -1,5 +1,5 @@
-// A record to which users only add: each reads it, and writes all that it has read with one more word. Whatever replaces a value
-// therefore contains it, and a word that is missing in the end was lost by a merge.
+// A name (a replicated record) whose value only grows: each user reads its words, and writes them back with one more.
+// Every value thus contains the values that it replaces, so a word that is missing at the end was lost by a merge.
 import type { Judged } from '../judged.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
@@ -11,7 +11,7 @@ function wordsIn({ siblings }: { siblings: readonly { value: Uint8Array | undefi
 }
 
 export class GrowingName {
-  /** Acknowledged, and not taken from their last machine by a rollback. */
+  /** Words that must survive: they were acknowledged, and no rollback has destroyed their last copy. */
   readonly owed = new Set<string>()
   readonly #stage: Stage
   #count = 0

@@ -1,28 +1,29 @@
-// The checker's own record of every version that a machine has reported, in real time. It says which of them the folder owes:
-// all, except those that a rollback took from their last machine, that thinning may drop, or whose retention period has passed.
+// The checker's own record of every version that a machine has reported, timed independently of the machines' clocks.
+// It decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
+// destroyed, that thinning may drop, or whose retention period has passed.
 import type { CID } from 'multiformats/cid'
-import { limits } from '../../../core/limits.ts'
 import { times } from '../../../core/times.ts'
 import { hasSeen, keyOfDot, machineOf } from '../../../folders/map/entries.ts'
+import { mapLimits } from '../../../folders/map/limits.ts'
 import { parseTag } from '../../../folders/map/tags.ts'
 import type { Dot, Vector } from '../../../folders/map/types.ts'
 
 const hourMs = 3_600_000
 
-export interface Shared {
+export interface SharedVersion {
   readonly path: string
   readonly cid: CID
   readonly text: string
   readonly dot: Dot
   /** The version that was on its writer's disk before. */
-  readonly replaced: Shared | undefined
+  readonly replaced: SharedVersion | undefined
   /** The writer's clock after the write. */
   readonly atMs: number
-  /** The real times of the first and the last change that may have ended it. */
+  /** The true times of the first and the last change that may have replaced or deleted this version. */
   endedMs?: { first: number; last: number }
-  /** The earliest reading of such a machine's clock. */
+  /** The earliest time of those changes, by the clocks of the machines that made them. */
   untilMs: number
-  /** The latest date of its start or end. */
+  /** The latest timestamp that any machine's clock gave to this version's creation or replacement. */
   datedMs: number
   wasRolledBack: boolean
 }
@@ -33,7 +34,7 @@ export interface Moment {
 }
 
 export class VersionRecord {
-  readonly all: Shared[] = []
+  readonly all: SharedVersion[] = []
   /** By path, how many changes have begun, and how many versions restores may have made. */
   readonly changes = new Map<string, number>()
   readonly #restored = new Map<string, number>()
@@ -43,8 +44,8 @@ export class VersionRecord {
     this.#keepMs = keepMs
   }
 
-  /** A machine changes a path, and so may end the versions that are current in its state. */
-  changing(path: string, isCurrent: (one: Shared) => boolean, { realMs, clockMs }: Moment): void {
+  /** Records that a machine changes a path, which may replace the versions that are current in its state. */
+  changing(path: string, isCurrent: (one: SharedVersion) => boolean, { realMs, clockMs }: Moment): void {
     this.changes.set(path, (this.changes.get(path) ?? 0) + 1)
     for (const one of this.all) {
       if (one.path !== path || !isCurrent(one)) continue
@@ -54,9 +55,12 @@ export class VersionRecord {
     }
   }
 
-  /** `before`: what the state had seen before the write. The tag may also name the same content of another machine. */
+  /**
+   * Records a new version. `before` is the version vector before the write. It helps to find the write's dot in `tag`,
+   * which may also list another machine's write of the same content.
+   */
   written(
-    what: Pick<Shared, 'path' | 'cid' | 'text' | 'atMs' | 'replaced'>,
+    what: Pick<SharedVersion, 'path' | 'cid' | 'text' | 'atMs' | 'replaced'>,
     machine: string,
     tag: string,
     before: Vector,
@@ -70,8 +74,8 @@ export class VersionRecord {
     if (added[0]) this.all.push({ ...what, dot: added[0], ...open })
   }
 
-  /** The versions that a disk's tag names. */
-  tagged(tag: string | undefined): Shared[] {
+  /** The versions named by a file's tag, the string that lists the dots of its writes. */
+  tagged(tag: string | undefined): SharedVersion[] {
     const dots = tag === undefined ? undefined : parseTag(tag).dots
     return this.all.filter(({ dot }) => dots?.has(keyOfDot(dot)))
   }
@@ -80,34 +84,38 @@ export class VersionRecord {
     this.#restored.set(path, (this.#restored.get(path) ?? 0) + entries)
   }
 
-  /** `remains`: some machine still has the write and its content. */
-  rolledBack(remains: (one: Shared) => boolean): void {
+  /** Marks the versions that a rollback destroyed. `remains`: some machine still has the write and its content. */
+  rolledBack(remains: (one: SharedVersion) => boolean): void {
     for (const one of this.all) one.wasRolledBack ||= !remains(one)
   }
 
-  hasExpired({ endedMs }: Shared, realMs: number): boolean {
+  hasExpired({ endedMs }: SharedVersion, realMs: number): boolean {
     return endedMs !== undefined && realMs - endedMs.first >= this.#keepMs
   }
 
-  /** A file keeps its last versions, and those that were current at a full hour. On the losing side of a conflict, dates decide. */
-  mayBeThinned(one: Shared): boolean {
+  /**
+   * Whether thinning may drop a version. A file keeps its most recent versions, and those that were current on the
+   * hour. On the losing side of a conflict, timestamps decide which are the most recent.
+   */
+  mayBeThinned(one: SharedVersion): boolean {
     const { path, endedMs, atMs, untilMs } = one
     if (!endedMs || Math.ceil(atMs / hourMs) * hourMs < untilMs) return false
     let last = this.all.findLast((other) => other.path === path)
     while (last && last !== one) last = last.replaced
-    const isLater = (other: Shared): boolean =>
+    const isLater = (other: SharedVersion): boolean =>
       other.endedMs !== undefined && (other.endedMs.last >= endedMs.first || (!last && other.datedMs >= untilMs))
     const later = this.all.filter((other) => other !== one && other.path === path && isLater(other))
-    return later.length + (this.#restored.get(path) ?? 0) >= limits.folderVersionsLast
+    return later.length + (this.#restored.get(path) ?? 0) >= mapLimits.versionsLast
   }
 
-  /** A clock that was slightly behind gave a later write of the path an earlier time, so both were current at this one's time. */
-  isAmbiguous(one: Shared): boolean {
-    const isJustBefore = ({ atMs }: Shared): boolean => atMs <= one.atMs && atMs >= one.atMs - times.folderClockSlackMs
+  /** True if a slightly slow clock dated a later write of the path earlier, so that both were current at `one.atMs`. */
+  isAmbiguous(one: SharedVersion): boolean {
+    const isJustBefore = ({ atMs }: SharedVersion): boolean =>
+      atMs <= one.atMs && atMs >= one.atMs - times.folderClockSlackMs
     return this.all.slice(this.all.indexOf(one) + 1).some((later) => later.path === one.path && isJustBefore(later))
   }
 
-  isOwed(one: Shared, realMs: number): boolean {
+  isOwed(one: SharedVersion, realMs: number): boolean {
     return !one.wasRolledBack && !this.hasExpired(one, realMs) && !this.mayBeThinned(one)
   }
 }

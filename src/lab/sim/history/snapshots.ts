@@ -1,11 +1,12 @@
-// Snapshots of machines, and rollbacks of a whole machine, of its home or of its folder's disk. What a rollback takes from its last
-// machine is no longer owed. A folder's disk that goes back must not be shared until its user decides.
+// Takes snapshots of machines (disk images, not folder snapshots), and rolls back a whole machine, its home directory
+// or its folder's disk. A version whose last copy a rollback destroys need not be retained. The outdated files on a
+// rolled-back disk must not be shared until the user accepts them.
 import type { Edit, Held } from '../../../folders/types.ts'
 import type { Faults } from '../faults.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Peer, PeerProgram } from '../peer/program.ts'
 import { pick } from '../random.ts'
-import type { Shared } from './record.ts'
+import type { SharedVersion } from './record.ts'
 import type { HistoryView } from './view.ts'
 
 export type Part = 'machine' | 'home' | 'files'
@@ -13,9 +14,9 @@ export type Part = 'machine' | 'home' | 'files'
 interface Snapshot {
   restoreHome: () => void
   restoreFiles: () => void
-  kept: ReadonlySet<Shared | string>
+  kept: ReadonlySet<SharedVersion | string>
   atMs: number
-  /** The folder's state had all that was on the disk, and the reverse. */
+  /** True if the disk matched the folder's state when the snapshot was taken. */
   wasInStep: boolean
 }
 
@@ -24,19 +25,19 @@ const checker = 'an older disk is not shared'
 export class Snapshots {
   readonly #workload: HistoryView
   readonly #taken = new Map<Peer, Snapshot[]>()
-  /** Machines whose folder's disk has gone back, with what it has that must not be reported. */
-  readonly #doubtful = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
+  /** For each machine whose folder's disk was rolled back, the outdated entries that it must not report as edits. */
+  readonly #outdated = new Map<Peer, ReadonlyMap<string, string | null | undefined>>()
   /** Machines that have been rolled back. */
-  readonly #disturbed = new Set<Peer>()
+  readonly #rolledBack = new Set<Peer>()
 
   constructor(workload: HistoryView) {
     this.#workload = workload
   }
 
-  /** Of a running machine, as a power cut would leave it, or of a stopped one. */
+  /** Takes a snapshot. For a running machine, it has the data that a power cut would leave. */
   take(peer: Peer): void {
     const { stage, machines, kept } = this.#workload
-    this.#workload.look(stage.cluster.running())
+    this.#workload.observe(stage.cluster.running())
     const [{ disk }, folder] = [machines.get(peer.name), this.#workload.folderAt(peer)]
     const snapshot: Snapshot = {
       ...{ restoreHome: peer.disk.snapshot(), restoreFiles: disk.snapshot(), atMs: stage.cluster.time.nowMs },
@@ -51,36 +52,38 @@ export class Snapshots {
       )
   }
 
-  /** The machine is switched off and set back. It then starts, often cut off, and its user goes on working at once. */
+  /**
+   * Kills the program, restores a snapshot, and restarts the program, often partitioned. `work` runs about 1 s later.
+   */
   rollBack(peer: Peer, part: Part, faults: Faults<PeerProgram>, work: () => void): void {
     const { stage, machines, record, name, kept } = this.#workload
     const { cluster, random, history, users } = stage
     const taken = this.#taken.get(peer)!
     const snapshot = pick(random, taken)
     taken.length = taken.indexOf(snapshot) + 1
-    this.#workload.look(cluster.running())
+    this.#workload.observe(cluster.running())
     const { disk } = machines.get(peer.name)
     const before = disk.tree
     history.event(`${peer.name} (${part}) goes back to ${(snapshot.atMs / 1000).toFixed(3)} s`)
     cluster.crash(peer, { power: false })
     users.abandon(peer)
-    this.#doubtful.delete(peer)
+    this.#outdated.delete(peer)
     if (part !== 'home') snapshot.restoreFiles()
     if (part !== 'files') {
       snapshot.restoreHome()
       kept.set(peer.name, snapshot.kept)
-      const remains = (one: Shared | string): boolean => kept.values().some((set) => set.has(one))
+      const remains = (one: SharedVersion | string): boolean => kept.values().some((set) => set.has(one))
       record.rolledBack(remains)
       name.rolledBack(remains)
-    } else if (snapshot.wasInStep && !this.#disturbed.has(peer) && this.#hasRightClock(peer)) {
+    } else if (snapshot.wasInStep && !this.#rolledBack.has(peer) && this.#hasRightClock(peer)) {
       const after = disk.tree
       const isDistinct = (path: string): boolean => before.get(path) !== after.get(path)
-      this.#doubtful.set(
+      this.#outdated.set(
         peer,
         new Map([...before.keys(), ...after.keys()].filter(isDistinct).map((path) => [path, after.get(path)])),
       )
     }
-    this.#disturbed.add(peer)
+    this.#rolledBack.add(peer)
     if (random.unit() < 0.5) {
       cluster.partition([peer])
       cluster.time.schedule(3_000 + 12_000 * random.unit(), () => cluster.fabric.heal())
@@ -89,26 +92,26 @@ export class Snapshots {
     cluster.time.schedule(500 + 1_000 * random.unit(), () => users.isWorking && work())
   }
 
-  /** A user who restores a disk lets the program look at it before working there again. */
+  /** True until the program has scanned a rolled-back disk. The user makes no edits there before that. */
   awaitsScan(peer: Peer): boolean {
     const status = this.#workload.folderAt(peer)?.disk.status()
-    const doubtful = this.#doubtful.get(peer)
+    const doubtful = this.#outdated.get(peer)
     if (doubtful && status?.scannedAtMs !== undefined && status.state !== 'scanning') {
       this.#workload.stage.judged.add(checker, doubtful.size)
-      this.#doubtful.delete(peer)
+      this.#outdated.delete(peer)
     }
-    return this.#doubtful.has(peer)
+    return this.#outdated.has(peer)
   }
 
   reported(peer: Peer, { path, now }: Edit): void {
-    const [older, content] = [this.#doubtful.get(peer), now && (now.type === 'folder' ? null : `${now.cid}`)]
+    const [older, content] = [this.#outdated.get(peer), now && (now.type === 'folder' ? null : `${now.cid}`)]
     if (older?.has(path) && older.get(path) === content && this.#hasRightClock(peer))
       this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its older disk`)
   }
 
   deciding(peer: Peer, { reasons }: Held): void {
     const isExpected =
-      reasons.every(({ reason }) => reason === 'suspect') || this.#disturbed.has(peer) || !this.#hasRightClock(peer)
+      reasons.every(({ reason }) => reason === 'suspect') || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
     this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} holds files`)
     this.awaitsScan(peer)
   }

@@ -1,33 +1,34 @@
-// Users who save files, sometimes in bursts, and add to a name, on machines that go back to snapshots. They restore earlier
-// versions at random times. No file is renamed or purged, so every version stays under its path.
+// Users who save files, sometimes in bursts, and append to a record (see name.ts), on machines that are rolled back to
+// disk snapshots. They restore earlier versions at random times. No file is renamed or purged, so every version keeps
+// its path.
 import { Block, codecs } from '../../../core/block.ts'
-import { limits } from '../../../core/limits.ts'
 import { hasSeen, keyOfDot } from '../../../folders/map/entries.ts'
+import { mapLimits } from '../../../folders/map/limits.ts'
 import { parseTag } from '../../../folders/map/tags.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { SharedState } from '../../../folders/state/state.ts'
 import type { Edit } from '../../../folders/types.ts'
-import { Machines } from '../peer/machines.ts'
+import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork, pick } from '../random.ts'
 import { isCurrentIn, restoreAndCheck, rowOf } from './checks.ts'
 import { GrowingName } from './name.ts'
-import { type Moment, type Shared, VersionRecord } from './record.ts'
+import { type Moment, type SharedVersion, VersionRecord } from './record.ts'
 import { Snapshots } from './snapshots.ts'
 import type { HistoryView } from './view.ts'
 
 const paths = ['a', 'b', 'c', 'd/a', 'd/b']
-const burst = { saves: limits.folderVersionsLast + 12, everyMs: 450 }
+const burst = { saves: mapLimits.versionsLast + 12, everyMs: 450 }
 
 export class HistoryWorkload implements Workload, HistoryView {
   readonly stage: Stage
-  readonly machines: Machines
+  readonly machines: FolderMachines
   readonly record: VersionRecord
   readonly name: GrowingName
   readonly snapshots: Snapshots
-  readonly kept = new Map<string, ReadonlySet<Shared | string>>()
+  readonly kept = new Map<string, ReadonlySet<SharedVersion | string>>()
   readonly #shape: NonNullable<Shape['history']>
   readonly #texts = new Map<string, string>()
   readonly #deciding = new Set<OpenFolder>()
@@ -37,7 +38,10 @@ export class HistoryWorkload implements Workload, HistoryView {
     const folder = { name: 'history', root: '/history', isPrivate: shape.isPrivate }
     this.stage = stage
     this.#shape = shape
-    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole', 'whole', 'whole', 'whole', 'holder'] })
+    this.machines = new FolderMachines(fork(stage.random), {
+      folder,
+      roles: ['whole', 'whole', 'whole', 'whole', 'holder'],
+    })
     this.record = new VersionRecord(shape.keepMs)
     this.name = new GrowingName(stage)
     this.snapshots = new Snapshots(this)
@@ -76,10 +80,11 @@ export class HistoryWorkload implements Workload, HistoryView {
     this.machines.get(peer.name).disk.onEdits = (state, edits) => this.#reporting(peer, state as SharedState, edits)
   }
 
-  look(members: readonly Peer[]): void {
+  observe(members: readonly Peer[]): void {
     for (const peer of members) {
       const folder = this.folderAt(peer)
-      const has = ({ dot, cid }: Shared): boolean => hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
+      const has = ({ dot, cid }: SharedVersion): boolean =>
+        hasSeen(folder!.state.state.vector, dot) && folder!.store.has(cid)
       this.kept.set(peer.name, new Set([...(folder ? this.record.all.filter(has) : []), ...this.name.storedAt(peer)]))
       if (folder?.disk.status().held) void this.#decide(peer, folder)
     }
@@ -102,7 +107,7 @@ export class HistoryWorkload implements Workload, HistoryView {
       history.end(history.begin(peer.name, text ? `writes '${text}' to ${path}` : `deletes ${path}`))
   }
 
-  /** Once in a run, a program saves one file more often than its last versions are kept. */
+  /** Saves one file more times than the folder keeps recent versions. Happens at most once in a run. */
   saveOften(peer: Peer): void {
     const { random, history, cluster } = this.stage
     if (this.#savesLeft !== undefined || !this.#mayEdit(peer)) return
@@ -127,19 +132,19 @@ export class HistoryWorkload implements Workload, HistoryView {
     return text
   }
 
-  /** Returns what to call once the state has taken the edits. */
+  /** Records edits that are being reported. Call the returned function once the state has applied them. */
   async #reporting(
     peer: Peer,
     shared: SharedState,
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
     const [{ vector }, before] = [shared.state, this.momentAt(peer)]
-    // Deleting what the folder has replaced already changes nothing.
+    // Paths whose version the folder has already replaced. Deleting such a file changes nothing.
     const overtaken = new Set<string>()
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (one) => isCurrentIn(row, one), before)
-      // A conflict copy is a version of another name.
+      // The version of a conflict copy is recorded under the original path.
       for (const copy of this.record.tagged(tag).filter((one) => one.path !== path))
         this.record.changing(copy.path, (one) => one === copy, before)
       if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
@@ -149,7 +154,8 @@ export class HistoryWorkload implements Workload, HistoryView {
       // Nothing is known of the write's time if the clock was set meanwhile.
       const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
       for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
-        // A save at the moment at which the program sets the file's time is held like rot, until its user decides.
+        // A save that coincides with the program setting the file's time looks like corruption, so it is held for the
+        // user to decide.
         if (isSuspect) continue
         if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)

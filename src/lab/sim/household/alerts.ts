@@ -1,14 +1,14 @@
-// The alerts of a household's machines, held against what has really happened: none without a failure, and for each failure one from
-// every machine that should notice it, which is not repeated and ends.
+// Compares a household's alerts with the injected failures. There must be no alert without a failure, no alert may be
+// repeated during one, and all must end after it. year.ts checks that each failure raises its alert.
 import type { Alert } from '../../../peer/node/observer.ts'
 import type { Peer } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 
-export class Alerts {
+export class AlertChecker {
   readonly #stage: Stage
-  /** Begun and not ended, by machine and ID. */
+  /** Active alerts, by machine and ID. */
   readonly #open = new Map<string, { peer: Peer; alert: Alert }>()
-  /** What has begun since the present failure did; undefined while there is none. */
+  /** The alerts raised during the current failure; undefined while there is no failure. */
   #begun: Set<string> | undefined
 
   constructor(stage: Stage) {

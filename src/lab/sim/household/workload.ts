@@ -1,27 +1,28 @@
-// A household: a NAS that stays on, and machines that sleep. Two of those have a folder open. Users save files there, a backup
-// writes objects to the NAS, and what was acknowledged is remembered, so that year.ts can look for it after each misfortune.
+// A household with a NAS that stays on and machines that sleep, two of which have a folder open. Users save files in
+// it, and a backup writes objects to the NAS. Acknowledged writes are recorded, so that year.ts can check them after
+// each failure.
 
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../../core/block.ts'
-import type { Config } from '../../../peer/home/config.ts'
 import type { ObjectInfo } from '../../../peer/buckets/objects.ts'
+import type { Config } from '../../../peer/home/config.ts'
 import { grant, onBucket, putObject } from '../buckets/client.ts'
-import { Machines } from '../peer/machines.ts'
+import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
 import { fork } from '../random.ts'
-import { Alerts } from './alerts.ts'
+import { AlertChecker } from './alerts.ts'
 
 const bucket = 'backup'
 const kept = 'no acknowledged write is lost'
 
 export class HouseholdWorkload implements Workload {
-  readonly machines: Machines
-  readonly alerts: Alerts
+  readonly machines: FolderMachines
+  readonly alerts: AlertChecker
   readonly #stage: Stage
   readonly #copies: number
-  /** By path and by key. Each is written once. */
+  /** The expected text of each file by path, and of each object by key. Each is written once. */
   readonly #files = new Map<string, string>()
   readonly #objects = new Map<string, string>()
   readonly #blocks: CID[] = []
@@ -29,8 +30,11 @@ export class HouseholdWorkload implements Workload {
   constructor(stage: Stage, { copies }: NonNullable<Shape['household']>) {
     this.#stage = stage
     this.#copies = copies
-    this.alerts = new Alerts(stage)
-    this.machines = new Machines(fork(stage.random), { folder: { name: 'photos', root: '/photos' }, roles: ['whole'] })
+    this.alerts = new AlertChecker(stage)
+    this.machines = new FolderMachines(fork(stage.random), {
+      folder: { name: 'photos', root: '/photos' },
+      roles: ['whole'],
+    })
   }
 
   get nas(): Peer {
@@ -46,7 +50,10 @@ export class HouseholdWorkload implements Workload {
     return this.sleepers.slice(0, 2)
   }
 
-  /** The periods of repair have their defaults. That of alerts is short, since skipped time counts as sleep. */
+  /**
+   * A machine's settings. Repair has its default periods. The alert delay is short, since sleepers do not count skipped
+   * time towards it.
+   */
   settingsOf(peer: Peer): Partial<Config> {
     return { copies: this.#copies, 'alerts.after': 40_000, presence: peer === this.nas ? 'always' : 'sometimes' }
   }
@@ -60,7 +67,7 @@ export class HouseholdWorkload implements Workload {
     await programOf(this.nas).call(({ served }, options) => served.create(grant, bucket, options))
   }
 
-  /** The year has its own schedule. */
+  /** Does nothing, since year.ts schedules all operations. */
   step(): void {}
 
   /** Saves a new file, and shares it. */
@@ -91,7 +98,7 @@ export class HouseholdWorkload implements Workload {
     return new Set(peers.flatMap(held))
   }
 
-  /** The blocks of files and objects that fewer than `least` of these machines have. */
+  /** The indexes of the written blocks that fewer than `least` of these machines have. */
   shortOn(peers: readonly Peer[], least: number): number[] {
     return this.#blocks.flatMap((cid, at) =>
       peers.filter(({ disk }) => disk.blocks.holds(cid)).length < least ? [at] : [],

@@ -1,6 +1,6 @@
-// A year of a household. A given number of its days are lived: machines wake and sleep, users save files, and the NAS takes a backup
-// at night. The days between them are skipped. Once in the year there is a holiday, the NAS is dead for days, and a disk dies.
-// Of the hours in a lived day, only the first minute after each change is run.
+// Simulates a year of a household. On a given number of days, machines wake and sleep, users save files, and the NAS
+// receives a backup at night. Only the first minute after each change is simulated; the rest of those days and all
+// other days are skipped. Each year has one holiday, one NAS outage of several days, and one disk failure.
 import type { Alert } from '../../../peer/node/observer.ts'
 import { addDisks, killDisk } from '../peer/data-disks.ts'
 import { type Peer, programOf } from '../peer/program.ts'
@@ -10,10 +10,10 @@ import { pick } from '../random.ts'
 import type { HouseholdWorkload } from './workload.ts'
 
 const hourMs = 3_600_000
-/** Long enough for the others to notice an absence, and to stop waiting for a restart. */
+/** Long enough for machines to notice that another is absent, and to stop waiting for its restart. */
 const noticeMs = 50_000
 const limitMs = 600_000
-/** Shorter than the absence after which a member distrusts its records. */
+/** The longest single skip. It is shorter than the absence after which a member distrusts its records. */
 const skipMostMs = 27 * dayMs
 
 export class Year {
@@ -79,7 +79,7 @@ export class Year {
     await compare()
   }
 
-  /** Its power supply fails, and is replaced after two days. */
+  /** The NAS's power supply fails, and is replaced after two days. */
   async #deadNas(): Promise<void> {
     const { random, judged, history } = this.#world
     const home = this.#home
@@ -143,7 +143,7 @@ export class Year {
     this.#world.judged.check('the NAS has a copy of everything', missing === undefined, `it lacks block ${missing}`)
   }
 
-  /** These sleepers are on, and the others are suspended or shut down. */
+  /** Wakes these sleepers, and suspends or shuts down the others. */
   async #onlyAwake(awake: readonly Peer[]): Promise<void> {
     const { random, history } = this.#world
     history.event(`awake: ${awake.map(({ name }) => name).join(', ') || 'only the NAS'}`)
@@ -161,7 +161,7 @@ export class Year {
     else await this.#cluster.startAll([peer])
   }
 
-  /** All are on until their work is done. */
+  /** Wakes all machines, and waits until their work is done. */
   async #settle(): Promise<void> {
     const { peers } = this.#cluster
     this.#world.history.event('all are awake')
@@ -174,7 +174,7 @@ export class Year {
     }
   }
 
-  /** Then the hourly work is done too, so that days can be skipped. */
+  /** Settles, and also runs the hourly work, so that days can be skipped afterwards. */
   async #rest(): Promise<void> {
     await this.#settle()
     await this.#pass(2 * hourMs)
@@ -183,7 +183,8 @@ export class Year {
 
   async #pass(ms: number): Promise<void> {
     this.#cluster.skip(ms)
-    // After days, every proof is out of date until it is renewed, and that must not be taken for the state of the days that follow.
+    // After a skip of days, all proofs are outdated. Allow time to renew them, or they would appear outdated throughout
+    // the next skip.
     await this.#cluster.time.run(ms < dayMs ? 15_000 : noticeMs)
   }
 

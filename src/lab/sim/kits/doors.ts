@@ -1,5 +1,5 @@
-// The doors of simulated machines. A visitor is outside the cluster's network, so it reaches every machine that runs and is awake,
-// and its bytes arrive at once.
+// Simulated doors, the listeners for peers without the cluster secret. Such a peer, a "visitor", bypasses the simulated
+// network: it reaches every machine that is running and awake, without delay.
 import { abortable } from '../../../base/abort.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Channel } from '../../../core/ports.ts'
@@ -11,7 +11,7 @@ import type { Cluster } from '../cluster.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 
 export class Doors {
-  /** All that visitors and holders have sent each other. */
+  /** Every message between visitors and holders. */
   readonly sent: Uint8Array[] = []
   readonly #cluster: Pick<Cluster<AsyncDisposable>, 'running'>
   /** By machine and service. */

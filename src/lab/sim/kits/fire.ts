@@ -1,5 +1,6 @@
-// The end of a run with kits: all machines but the storage machines are destroyed, and each kit is restored on a new machine. In
-// some runs the fire interrupts a write, the holders have rot, or one of them has been off since before the last change.
+// The end of a run with recovery kits: a fire destroys all but the storage machines, and each kit is restored on a new
+// machine. In some runs the fire interrupts a write, the storage machines have corrupt blocks, or one of them has been
+// off since before the last change.
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { isSealed } from '../../../core/block.ts'
 import type { State } from '../../../network/rights/state.ts'
@@ -24,7 +25,7 @@ const lateText = `${marks.private} late`
 interface Before {
   files: FileEntry[]
   ledger: State
-  /** The holders have all of it, undamaged. */
+  /** True if the storage machines have every block of the folder, undamaged. */
   isHeld: boolean
 }
 
@@ -94,7 +95,7 @@ async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged:
   const folder = program.folderOf(privateFolder)
   if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, said)
   if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, said)
-  // The maker of a kit may never have read the folder.
+  // A kit need not restore the folder if its creator never had access.
   const isMeant = folder !== undefined || isServed(before.ledger, paper)
   const lacking = isMeant ? await lackingOn(kits, fresh, before.files) : undefined
   if (lacking) judged.check(checkers.fails, error !== undefined, `${said}, and ${lacking} is missing`)
@@ -102,7 +103,7 @@ async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged:
   await cluster.stop(fresh)
 }
 
-/** The first that is missing. Versions are read through the peer, and current files from its user's disk. */
+/** The first missing file, if any. Versions are read through the peer, and current files from its user's disk. */
 async function lackingOn(
   { machines }: KitsWorkload,
   peer: Peer,

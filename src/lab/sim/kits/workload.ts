@@ -1,15 +1,15 @@
-// Users make, test, confirm and revoke recovery kits beside the workload of rights, and take their makers' access away.
-// It checks that a kit which has been cut off opens nothing that was written afterwards.
+// Extends the rights workload with users who create, test, confirm and revoke recovery kits, and revoke the access of
+// their creators. Checks that a kit which has lost access cannot decrypt later writes.
 import type { PeerId } from '../../../core/peer.ts'
 import { parseKitKey } from '../../../folders/private/kit-key.ts'
 import { seedOf } from '../../../folders/private/recovery-key.ts'
-import type { Components } from '../../../peer/node/assemble.ts'
 import { KeyRing } from '../../../network/rights/keys.ts'
 import { getsKeys, kitIdOf } from '../../../network/rights/kits.ts'
 import { Graph } from '../../../network/rights/resolve.ts'
 import type { State } from '../../../network/rights/state.ts'
 import type { Statement } from '../../../network/rights/statement.ts'
-import { Machines } from '../peer/machines.ts'
+import type { Components } from '../../../peer/node/assemble.ts'
+import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
@@ -42,8 +42,8 @@ export class KitsWorkload implements Workload {
   readonly stage: Stage
   readonly rights: RightsWorkload
   readonly doors: Doors
-  /** Only the machines that restore use these disks. */
-  readonly machines: Machines
+  /** The disks that restores write to. Only the new machines in fire.ts use them. */
+  readonly machines: FolderMachines
   readonly papers: Paper[] = []
   /** Every state that the ledger of some machine has had. */
   readonly #states: { ids: ReadonlySet<string>; state: State }[] = []
@@ -54,7 +54,7 @@ export class KitsWorkload implements Workload {
     this.rights = rights
     this.doors = new Doors(stage.cluster)
     const folder = { name: 'restored', root: `${restoredInto}/${privateFolder.name}` }
-    this.machines = new Machines(fork(stage.random), { folder, roles: ['whole'] })
+    this.machines = new FolderMachines(fork(stage.random), { folder, roles: ['whole'] })
     stage.judged.add(cutOff, 0)
   }
 
@@ -92,7 +92,7 @@ export class KitsWorkload implements Workload {
     else this.rights.edit(peer)
   }
 
-  /** A kit is cut off for a writer once the writer's ledger says so. */
+  /** Checks that a kit has no key for writes whose author's ledger already denied it access. */
   checkKeys(): void {
     const [{ disks, writes }, { judged }] = [this.rights.witness, this.stage]
     const { statements } = disks
@@ -103,7 +103,7 @@ export class KitsWorkload implements Workload {
         const graph = new Graph()
         for (const statement of statements) if (known.has(statement.id)) graph.add(statement)
         if (isServed(graph.state, paper) !== false) continue
-        // It gets the whole history if it is admitted again, or if what cut it off is overruled.
+        // A kit gets the keys of the whole history if it is admitted again, or if its revocation is overruled.
         if (statements.some((statement) => !known.has(statement.id) && mayAdmit(statement, paper, graph.state)))
           continue
         if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue

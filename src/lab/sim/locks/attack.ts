@@ -1,16 +1,17 @@
-// The end of a run with locks. An admin's machine destroys all that it can, also with forged records. Each other machine must then
-// give all locked content by itself until the locks end, whatever its clock says, and free it afterwards.
+// The final check of a run with locks. A compromised admin machine destroys as much as it can, even by forging records.
+// Each other machine must then be able to read all locked content on its own until the locks expire, however wrong its
+// clock is, and must release the content afterwards.
 import type { CID } from 'multiformats/cid'
-import { keyOfBlock } from '../../../core/block.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
-import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
 import { groupPrefix } from '../../../content/pins/group-keys.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
 import { withNotices } from '../../../content/pins/groups/record.ts'
 import { lockReleasePrefix, lockReleases } from '../../../content/pins/locks/formats.ts'
 import { lockTimes } from '../../../content/pins/locks/limits.ts'
-import { encodePin, type GroupPin, isGroup, type Pin, pinOf, withoutWishes } from '../../../content/pins/pin.ts'
+import { encodePin, type GroupPin, isGroup, type Pin, pinOf, withoutRequests } from '../../../content/pins/pin.ts'
+import { keyOfBlock } from '../../../core/block.ts'
+import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
+import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { dayMs } from '../peer/stage.ts'
@@ -52,9 +53,9 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
         `${peer.name} cannot read ${path}`,
       )
   }
-  // A wrong clock may have put a date out of reach, and then only `lock.max` ends the lock.
+  // A wrong clock may have set an expiry date far in the future. Then only `lock.max` ends the lock.
   await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
-  // A folder that has survived puts its locks into new groups.
+  // A folder that survived the attack copies its locks into new groups, so they may take longer to end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
   for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(lockTimes.foreverMs / 5, 10 * settleMs)
@@ -97,7 +98,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
     'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(name, options)),
     'empties the groups': () =>
       forge((pin) => ({ ...pin, cid: `${empty.root}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
-    'ends the groups': () => forge((pin) => withoutWishes(pin, () => true, 0)),
+    'ends the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
   }
   for (const [what, deed] of Object.entries(deeds))

@@ -1,5 +1,5 @@
-// Users who lock the objects of a bucket or the snapshots of a folder, and delete and purge what they can, under wrong clocks.
-// attack.ts then takes over an admin's machine, and judges.
+// Users who lock the objects of a bucket or the snapshots of a folder, and try to delete and purge them, while clocks
+// are wrong. attack.ts then takes over an admin's machine, and checks that the locks hold.
 
 import { Block, codecs } from '../../../core/block.ts'
 import { onBucket, putObject } from '../buckets/client.ts'
@@ -14,7 +14,7 @@ export const lockMs = 40 * dayMs
 export class LocksWorkload implements Workload {
   readonly stage: Stage
   readonly options: NonNullable<Shape['locks']>
-  /** Acknowledged. `skippedMs`: the time that the run had skipped when the lock was set. */
+  /** Acknowledged locks. `skippedMs`: the time that the run had skipped when the lock was set. */
   readonly locked: { path: string; block: Block; skippedMs: number }[] = []
   #count = 0
 
@@ -38,7 +38,7 @@ export class LocksWorkload implements Workload {
 
   step(awake: readonly Peer[]): void {
     const { random, users, cluster } = this.stage
-    // The last machine only holds.
+    // The last machine only stores copies, and never writes.
     const writers = awake.filter((peer) => peer !== cluster.peers.at(-1))
     if (writers.length === 0) return
     const peer = pick(random, writers)

@@ -1,5 +1,5 @@
-// The pictures of `sim lookup`: how many steps a lookup takes as the network grows, with the theory beside it, and how a
-// single one closes in on its key.
+// The charts of `sim lookup`: simulated and theoretical steps by network size, the distribution of steps, and how a
+// single lookup approaches its key.
 import { numeral } from '../charts/frame.ts'
 import { type LineChart, lineChart } from '../charts/lines.ts'
 import type { ClosingIn, LookupRow } from './run.ts'
@@ -46,7 +46,7 @@ function stepsChart(rows: readonly LookupRow[]): LineChart {
   }
 }
 
-/** Of a network of that size: how many of the lookups take how many steps. */
+/** The distribution of steps per lookup, for rows of one network size. */
 function spreadChart(rows: readonly LookupRow[]): LineChart {
   const nodes = rows[0]?.nodes ?? 0
   const most = Math.max(...rows.map(({ hops }) => hops.most))
@@ -64,7 +64,7 @@ function spreadChart(rows: readonly LookupRow[]): LineChart {
   }
 }
 
-/** What a step is worth. */
+/** How much closer to the key each step brings a lookup. */
 function closingInChart(paths: readonly ClosingIn[]): LineChart {
   const nodes = numeral(paths[0]?.nodes ?? 0)
   return {
@@ -76,7 +76,7 @@ function closingInChart(paths: readonly ClosingIn[]): LineChart {
     series: paths.map(({ method, left }) => ({
       name: method,
       colour: colourOf(method),
-      // A logarithm has no place for 0.
+      // A logarithmic axis cannot show 0.
       points: left.map((count, step) => [step, Math.max(1, count)] as const),
     })),
   }
@@ -84,7 +84,7 @@ function closingInChart(paths: readonly ClosingIn[]): LineChart {
 
 const colours = [/^Kademlia, 3/, /^Kademlia/, /^Chord$/, /^Flooding/, /^Chord/]
 
-/** The same method has the same colour in all charts. */
+/** A method's index in the palette, so that it has the same colour in all charts. */
 function colourOf(method: string): number {
   return colours.findIndex((pattern) => pattern.test(method))
 }

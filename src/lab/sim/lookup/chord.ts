@@ -1,14 +1,14 @@
-// Chord (Stoica and others 2001): ids stand on a ring, and a record is kept by the first nodes after its key. A node knows
-// those that follow it, and its fingers: the first node after half of the ring, after a quarter, an eighth, and so on. Each
-// step takes the finger that comes nearest to the key without passing it. Without fingers a lookup walks along the ring.
-import { copies, type Method, type Trip, type World } from './world.ts'
+// Chord (Stoica and others 2001): IDs form a ring, and the first nodes after a key store its record. A node knows its
+// successors and its fingers: the first nodes after a half, a quarter, an eighth of the ring, and so on. Each step
+// follows the finger that is nearest to the key without passing it. Without fingers, a lookup uses only successors.
+import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
 export class Chord implements Method {
   readonly name: string
-  readonly #world: World
+  readonly #world: LookupWorld
   readonly #hasFingers: boolean
 
-  constructor(world: World, { hasFingers }: { hasFingers: boolean }) {
+  constructor(world: LookupWorld, { hasFingers }: { hasFingers: boolean }) {
     this.name = hasFingers ? 'Chord' : 'Chord without fingers'
     this.#world = world
     this.#hasFingers = hasFingers
@@ -23,11 +23,11 @@ export class Chord implements Method {
     return known.size
   }
 
-  lookUp(asker: number, key: number, path?: number[]): Trip {
+  lookUp(asker: number, key: number, path?: number[]): LookupResult {
     const { size } = this.#world.population
     const first = this.#world.population.firstFrom(key) % size
     const after = (from: number, to: number) => (to - from + size) % size
-    const trip: Trip = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
     if (after(first, asker) < copies) return { ...trip, isFound: true }
     let at = asker
     while (after(at, first) > copies) {
@@ -36,7 +36,7 @@ export class Chord implements Method {
       at = next
       path?.push(at)
     }
-    // Whoever is here has the first holder in its list; the others follow.
+    // The first holder is in the current node's successor list, and the other holders follow it on the ring.
     for (let copy = 0; copy < Math.min(copies, size) && !trip.isFound; copy++)
       trip.isFound = this.#ask(asker, (first + copy) % size, trip)
     path?.push(first)
@@ -50,8 +50,8 @@ export class Chord implements Method {
     return (population.firstFrom(key) - node + population.size) % population.size
   }
 
-  /** The next node on the way: the farthest that answers, of those that `at` knows before the key. */
-  #step(asker: number, at: number, first: number, trip: Trip): number | undefined {
+  /** The next hop: the farthest responding node that `at` knows before the key. */
+  #step(asker: number, at: number, first: number, trip: LookupResult): number | undefined {
     const { size } = this.#world.population
     const left = (first - at + size) % size
     let tried = left
@@ -70,12 +70,12 @@ export class Chord implements Method {
     return undefined
   }
 
-  #arrive(node: number, trip: Trip): number {
+  #arrive(node: number, trip: LookupResult): number {
     trip.hops++
     return node
   }
 
-  #ask(asker: number, node: number, trip: Trip): boolean {
+  #ask(asker: number, node: number, trip: LookupResult): boolean {
     const isGone = this.#world.isGone(node)
     trip.asked++
     trip.messages += isGone ? 1 : 2

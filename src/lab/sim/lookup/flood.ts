@@ -1,15 +1,15 @@
-// Flooding, as the first file sharing networks did it: everybody is connected to a few others at random, and passes every
-// question on to them once. It needs no order at all, and every question reaches everybody.
-import { copies, type Method, type Trip, type World } from './world.ts'
+// Flooding, as in the first file sharing networks: each node has a few random neighbours, and forwards every query to
+// them once. The network needs no structure, but every query reaches every node.
+import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
-/** Others that a node passes a question on to. */
+/** The number of nodes to which a node forwards a query. */
 export const neighbours = 8
 
 export class Flood implements Method {
   readonly name = 'Flooding'
-  readonly #world: World
+  readonly #world: LookupWorld
 
-  constructor(world: World) {
+  constructor(world: LookupWorld) {
     this.#world = world
   }
 
@@ -17,24 +17,24 @@ export class Flood implements Method {
     return Math.min(neighbours, this.#world.population.size - 1)
   }
 
-  /** Without an order there is no right place for a record: as many nodes as elsewhere have it, whoever they are. */
-  lookUp(asker: number, key: number): Trip {
+  /** Floods one query. The record is on random nodes, with as many copies as in the other methods. */
+  lookUp(asker: number, key: number): LookupResult {
     const { population } = this.#world
     const holders = new Set(Array.from({ length: copies }, (_, copy) => this.#pick(key, copy)))
-    const trip: Trip = { isFound: holders.has(asker), hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
-    const heard = new Uint8Array(Math.ceil(population.size / 8))
-    heard[asker >>> 3]! |= 1 << (asker & 7)
-    let passingOn: Uint32Array[] = [Uint32Array.of(asker)]
-    for (let hops = 1; passingOn.length > 0; hops++) {
-      const next = new Pile(Math.min(population.size, 2 ** 16))
-      for (const nodes of passingOn) {
+    const trip: LookupResult = { isFound: holders.has(asker), hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    const visited = new Uint8Array(Math.ceil(population.size / 8))
+    visited[asker >>> 3]! |= 1 << (asker & 7)
+    let frontier: Uint32Array[] = [Uint32Array.of(asker)]
+    for (let hops = 1; frontier.length > 0; hops++) {
+      const next = new ChunkedList(Math.min(population.size, 2 ** 16))
+      for (const nodes of frontier) {
         for (const node of nodes) {
           for (let neighbour = 0; neighbour < neighbours; neighbour++) {
             const other = this.#pick(node, neighbour + copies)
             trip.messages++
             const bit = 1 << (other & 7)
-            if ((heard[other >>> 3]! & bit) !== 0) continue
-            heard[other >>> 3]! |= bit
+            if ((visited[other >>> 3]! & bit) !== 0) continue
+            visited[other >>> 3]! |= bit
             trip.asked++
             if (this.#world.isGone(other)) {
               trip.failed++
@@ -45,13 +45,13 @@ export class Flood implements Method {
           }
         }
       }
-      passingOn = next.parts()
+      frontier = next.parts()
     }
     return trip
   }
 
-  /** The question comes from neighbour to neighbour, and the answer goes back the same way. */
-  #found(trip: Trip, { asker, holder, hops }: { asker: number; holder: number; hops: number }): void {
+  /** Records a hit. The response returns along the path of the query. */
+  #found(trip: LookupResult, { asker, holder, hops }: { asker: number; holder: number; hops: number }): void {
     trip.isFound = true
     trip.hops = hops
     trip.messages += hops
@@ -63,8 +63,8 @@ export class Flood implements Method {
   }
 }
 
-/** A long list of nodes, in parts, so that it never has to be copied. */
-class Pile {
+/** A list of nodes, stored in chunks so that growing it needs no copy. */
+class ChunkedList {
   readonly #full: Uint32Array[] = []
   readonly #partSize: number
   #part: Uint32Array

@@ -1,16 +1,17 @@
-// Kademlia (Maymounkov and Mazieres 2002) as the DHT of this program runs it. A node knows some nodes at each distance: all
-// that are near, and k of the many that are far. A lookup asks several nodes at once for those nearest to the key that they
-// know, goes on with the nearest that it has heard of, and ends when the k nearest have answered.
+// Kademlia (Maymounkov and Mazieres 2002), as potluck's DHT runs it. A node knows up to k nodes at each distance. A
+// lookup queries several nodes at once for their contacts nearest to the key, and continues with the nearest nodes
+// found so far. It ends at the first node with the record, unless `isThorough` is set, or when the k nearest have
+// responded.
 
 import { bisect } from '../../../base/bisect.ts'
-import { limits } from '../../../core/limits.ts'
+import { networkLimits } from '../../../network/p2p/limits.ts'
 import { sharedBits } from './population.ts'
-import { copies, type Method, type Trip, type World } from './world.ts'
+import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
 export interface KademliaOptions {
-  /** Nodes asked at a time: alpha. */
+  /** The number of concurrent queries, Kademlia's alpha. */
   questions: number
-  /** Goes on until all of the nearest nodes are known, as when a record is to be written. */
+  /** Continues until all of the nearest nodes are known, as is needed to write a record. */
   isThorough?: boolean
 }
 
@@ -18,11 +19,11 @@ const [unasked, asked, answered, silent] = [0, 1, 2, 3]
 
 export class Kademlia implements Method {
   readonly name: string
-  readonly #world: World
+  readonly #world: LookupWorld
   readonly #questions: number
   readonly #isThorough: boolean
 
-  constructor(world: World, { questions, isThorough = false }: KademliaOptions) {
+  constructor(world: LookupWorld, { questions, isThorough = false }: KademliaOptions) {
     this.name = `Kademlia, ${questions} at once`
     this.#world = world
     this.#questions = questions
@@ -34,18 +35,18 @@ export class Kademlia implements Method {
     let known = 0
     for (let bits = 0, left = size; bits < 32 && left > 1; bits++) {
       const [from, to] = this.#world.population.within((ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
-      known += Math.min(to - from, limits.dhtServersPerDistance)
+      known += Math.min(to - from, networkLimits.dhtServersPerDistance)
       left -= to - from
     }
     return known
   }
 
-  lookUp(asker: number, key: number, path?: number[]): Trip {
+  lookUp(asker: number, key: number, path?: number[]): LookupResult {
     const { population } = this.#world
     const nearest = population.nearest(key, copies)
-    // Whoever will write a record needs all of them, and the way to the nearest counts.
+    // A thorough lookup queries all of the nearest nodes, and counts the hops to the very nearest.
     const holders = this.#isThorough ? nearest.filter((node) => node !== asker).slice(0, 1) : nearest
-    const trip: Trip = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
+    const trip: LookupResult = { isFound: false, hops: 0, messages: 0, asked: 0, failed: 0, tookMs: 0 }
     if (holders.includes(asker)) return { ...trip, isFound: true }
     const list = new Shortlist()
     const underWay: { node: number; endMs: number }[] = []
@@ -96,10 +97,10 @@ export class Kademlia implements Method {
     const { ids } = this.#world.population
     const id = ids[node]!
     const shared = sharedBits(id, key)
-    // Those on the key's side of the first bit that differs are nearest.
+    // The nearest contacts are in the bucket of the first bit in which the node and the key differ.
     const found = shared < 32 ? this.#bucket(node, shared) : []
     if (found.length >= copies) return found.slice(0, copies)
-    // Then come all that share more bits with the node than the key does, then wider and wider circles.
+    // Next are the buckets with longer common prefixes, then those with shorter and shorter ones.
     for (let bits = shared + 1; bits < 32 && this.#hasOthers(node, bits); bits++)
       found.push(...this.#bucket(node, bits))
     for (let bits = shared - 1; bits >= 0 && found.length < copies; bits--) found.push(...this.#bucket(node, bits))
@@ -112,14 +113,14 @@ export class Kademlia implements Method {
     return to - from > 1
   }
 
-  /** Those that a node knows among all whose ids share exactly so many bits with its own. */
+  /** A node's k-bucket: its contacts whose IDs share exactly `bits` leading bits with its own. */
   #bucket(node: number, bits: number): number[] {
     const { population } = this.#world
     const [from, to] = population.within((population.ids[node]! ^ (2 ** (31 - bits))) >>> 0, bits + 1)
     const count = to - from
-    if (count <= limits.dhtServersPerDistance) return Array.from({ length: count }, (_, index) => from + index)
+    if (count <= networkLimits.dhtServersPerDistance) return Array.from({ length: count }, (_, index) => from + index)
     const known: number[] = []
-    for (let draw = 0; known.length < limits.dhtServersPerDistance; draw++) {
+    for (let draw = 0; known.length < networkLimits.dhtServersPerDistance; draw++) {
       const other = from + Math.floor(population.chance(node, bits, draw) * count)
       if (!known.includes(other)) known.push(other)
     }
@@ -127,31 +128,31 @@ export class Kademlia implements Method {
   }
 }
 
-interface Heard {
+interface Contact {
   distance: number
   hops: number
-  /** Who told of it. */
+  /** The node that supplied this contact. */
   from: number
 }
 
-/** Longer than k, since some of the nearest may be silent. */
+/** The length of the shortlist. It exceeds k, since some of the nearest nodes may not respond. */
 const listedMost = 4 * copies
 
-/** The nodes nearest to the key that a lookup has heard of, nearest first. */
+/** The nodes nearest to the key that a lookup has discovered, nearest first. */
 class Shortlist {
-  readonly #entries: (Heard & { node: number; state: number })[] = []
+  readonly #entries: (Contact & { node: number; state: number })[] = []
 
-  add(node: number, heard: Heard): void {
+  add(node: number, contact: Contact): void {
     const entries = this.#entries
-    const { distance } = heard
+    const { distance } = contact
     if (entries.length === listedMost && distance >= entries.at(-1)!.distance) return
     const from = bisect(0, entries.length, (at) => entries[at]!.distance < distance)
     if (entries[from]?.distance === distance) return
-    entries.splice(from, 0, { ...heard, node, state: unasked })
+    entries.splice(from, 0, { ...contact, node, state: unasked })
     if (entries.length > listedMost) entries.pop()
   }
 
-  /** The nearest that was not asked, if it is among the k nearest that have not failed. */
+  /** The nearest unqueried node, if it is among the k nearest that have not failed. */
   next(): number | undefined {
     let ahead = 0
     for (const { node, state } of this.#entries) {
@@ -165,7 +166,9 @@ class Shortlist {
     return this.#find(node)?.hops ?? 0
   }
 
-  /** By whom a node was heard of, from the first that the asker knew. Those far off may have left the list. */
+  /**
+   * The chain of referrals from one of the asker's contacts to `node`. It starts later if a node has left this list.
+   */
   pathTo(node: number, asker: number): number[] {
     const path: number[] = []
     for (let at: number | undefined = node; at !== undefined && at !== asker; at = this.#find(at)?.from)

@@ -1,6 +1,6 @@
-// The nodes of a simulated network of any size: sorted 32-bit ids and nothing else, 4 bytes a node. What a node knows of the
-// others follows from these ids, so no table is ever written down: whoever asks for a bucket or a finger has it worked out.
-// Chance is a hash of the seed and of what is asked for, so the same question always has the same answer.
+// The nodes of a very large simulated network, stored only as sorted 32-bit IDs, at 4 bytes each. There are no routing
+// tables: buckets and fingers are computed from the IDs on demand. Random values are hashes of the seed and the
+// arguments, so repeating a computation gives the same result.
 
 import { bisect } from '../../../base/bisect.ts'
 import type { Random } from '../../../base/random.ts'
@@ -8,18 +8,18 @@ import type { Random } from '../../../base/random.ts'
 const idBits = 32
 const idCount = 2 ** idBits
 
-/** Most nodes: with more, 32 bits no longer tell neighbours apart as longer ids would. */
+/** With more nodes, 32-bit IDs would be too dense to behave like real, longer IDs. */
 export const populationMax = 2 ** 28
 
 export class Population {
-  /** In order, each once: a node is its index here. */
+  /** Sorted and unique. A node is identified by its index in this array. */
   readonly ids: Uint32Array
-  /** For every beginning of an id the first node that has it, so that a search has a few nodes left to look at. */
+  /** For each ID prefix, the first node with that prefix. This narrows a search to a few nodes. */
   readonly #starts: Uint32Array
   readonly #startBits: number
   readonly #seed: number
 
-  /** `ids` are in order, and each is there once. */
+  /** `ids` must be sorted and unique. */
   constructor(ids: Uint32Array, seed: number) {
     const size = ids.length
     this.ids = ids
@@ -41,7 +41,7 @@ export class Population {
     return bisect(this.#starts[slot]!, this.#starts[slot + 1]!, (at) => this.ids[at]! < id)
   }
 
-  /** The nodes whose ids begin with the first `bits` bits of `id`: from the first, up to but without the second. */
+  /** The half-open range of nodes whose IDs begin with the first `bits` bits of `id`. */
   within(id: number, bits: number): [from: number, to: number] {
     const width = 2 ** (idBits - bits)
     const start = Math.floor(id / width) * width
@@ -62,7 +62,7 @@ export class Population {
     const distance = this.distance(node, key)
     let nearer = 0
     for (let bits = 0; bits < idBits; bits++) {
-      // Where the node differs from the key, all that agree with the key there, and with the node before, are nearer.
+      // At each bit where the node differs from the key, count the IDs with the node's prefix and the key's bit.
       const bit = 2 ** (idBits - 1 - bits)
       if ((distance & bit) >>> 0 === 0) continue
       const [from, to] = this.within((this.ids[node]! ^ bit) >>> 0, bits + 1)
@@ -75,7 +75,7 @@ export class Population {
     return (this.ids[node]! ^ key) >>> 0
   }
 
-  /** Chance that belongs to these numbers: 0 <= chance < 1, the same every time. */
+  /** A pseudorandom number in [0, 1), determined by the seed and the arguments. */
   chance(a: number, b: number, c = 0): number {
     let mixed = Math.imul(a ^ this.#seed, 0x9e3779b1) ^ Math.imul(b + 0x7f4a7c15, 0x85ebca6b) ^ Math.imul(c, 0xc2b2ae35)
     mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0aaad)
@@ -84,18 +84,18 @@ export class Population {
   }
 }
 
-/** Nodes that have drawn their ids. */
+/** Creates `size` nodes with random IDs. */
 export function randomPopulation(size: number, random: Random): Population {
   const ids = new Uint32Array(size)
-  // A little room at the end, for those that move on below.
+  // Leave room at the top of the range for the duplicates that are incremented below.
   for (let node = 0; node < size; node++) ids[node] = random.unit() * (idCount - 2 ** 16)
   ids.sort()
-  // Whoever drew an id that is taken moves on to the next.
+  // Replace each duplicate with the next free ID.
   for (let node = 1; node < size; node++) if (ids[node]! <= ids[node - 1]!) ids[node] = ids[node - 1]! + 1
   return new Population(ids, Math.floor(random.unit() * idCount))
 }
 
-/** How many bits two ids begin with in common. */
+/** The length of the common prefix of two IDs, in bits. */
 export function sharedBits(a: number, b: number): number {
   return Math.clz32(a ^ b)
 }

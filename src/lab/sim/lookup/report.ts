@@ -1,5 +1,5 @@
-// `sim lookup` for people: one line for each size of the network, method and state, and what the columns mean. Programs get
-// the rows themselves.
+// Formats the results of `sim lookup` as a table with a legend. It has one row for each network size, method and share
+// of offline nodes.
 import { table } from '../../../base/columns.ts'
 import { formatTime } from '../../../core/units.ts'
 import type { LookupRow } from './run.ts'

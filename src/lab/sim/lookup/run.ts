@@ -1,25 +1,26 @@
-// `sim lookup`: how networks of very different sizes find a record, by Kademlia, Chord and flooding, first with everybody
-// there and then with many gone whom all others still list. Everything comes from one seed: the same call, the same figures.
+// `sim lookup`: measures lookups by Kademlia, Chord and flooding in networks of very different sizes. It runs first
+// with all nodes online, then with many offline nodes that are still in the routing tables. The seed determines all
+// results.
 import { sleep, systemClock } from '../../../base/clock.ts'
 import { seededRandom } from '../../../base/random.ts'
-import { limits } from '../../../core/limits.ts'
 import { formatSize } from '../../../core/units.ts'
+import { networkLimits } from '../../../network/p2p/limits.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { Chord } from './chord.ts'
 import { Flood } from './flood.ts'
 import { Kademlia } from './kademlia.ts'
 import { populationMax, randomPopulation } from './population.ts'
 import { chordSteps, floodSteps, kademliaSteps, ringSteps } from './theory.ts'
-import { type Method, type Trip, World } from './world.ts'
+import { type LookupResult, LookupWorld, type Method } from './world.ts'
 
 export interface LookupOptions {
   sizes: readonly number[]
   seed: number
-  /** The part of the nodes that is gone in the second half of the lookups. */
+  /** The fraction of nodes that are offline in the second pass. */
   gone: number
-  /** Messages for one row of the table: lookups go on until they have sent so many. */
+  /** The message budget for one row of the table. Lookups are repeated until it is spent. */
   messagesPerRow?: number
-  /** Bytes that this machine has free. */
+  /** Free memory on this machine. */
   freeBytes: number
   signal: AbortSignal
   say: (sentence: string) => void
@@ -37,22 +38,22 @@ export interface LookupRow {
   method: string
   gone: number
   lookups: number
-  /** Parts of 1. */
+  /** The fraction of lookups that found the record. */
   found: number
   hops: Spread
-  /** How many of the lookups took 0 steps, 1 step and so on; empty if some took very many. */
+  /** How many successful lookups took 0 steps, 1 step and so on; empty if any took more than `countedHopsMost`. */
   byHops: number[]
-  /** Steps that the theory expects with everybody there. */
+  /** The theoretical number of steps with all nodes online. */
   expectedHops: number
   /** Nodes asked by a lookup, and messages sent for it, on average. */
   asked: number
   messages: number
   tookMs: Spread
-  /** Others that a node must know, on average. */
+  /** The mean size of a routing table. */
   knows: number
 }
 
-/** One lookup: how many nodes were nearer to the key than where it was, at the start and after each step. */
+/** The progress of one lookup: the number of nodes that are still nearer to the key, initially and after each step. */
 export interface ClosingIn {
   nodes: number
   method: string
@@ -62,14 +63,14 @@ export interface ClosingIn {
 /** Kademlia's paper asks three nodes at a time, the public DHT of IPFS ten. */
 const paperQuestions = 3
 
-/** Ids, the index of their beginnings, and for flooding two lists of who has just heard. */
+/** Memory per node: its ID, the prefix index, and the two frontier lists of flooding. */
 const bytesPerNode = 20
 const lookupsMost = 10_000
 const lookupsLeast = 3
-/** So that no row takes more than some seconds. */
+/** The default message budget, which limits a row to a few seconds. */
 const messagesMost = 20_000_000
 
-/** Throws for networks that do not fit, or in which nobody can ask, before anything is done. */
+/** Throws if a network has fewer than two nodes, or is too large to simulate. */
 export function checkSizes({ sizes, freeBytes }: Pick<LookupOptions, 'sizes' | 'freeBytes'>): void {
   for (const size of sizes) {
     if (size < 2)
@@ -94,9 +95,9 @@ export async function simulateLookups(options: LookupOptions): Promise<LookupRow
   for (const size of sizes) {
     const population = randomPopulation(size, seededRandom(seed))
     for (const part of gone > 0 ? [0, gone] : [0]) {
-      const world = new World(population, part)
+      const world = new LookupWorld(population, part)
       for (const { method, expected } of methodsOf(world)) {
-        // Whoever wants to stop this is heard between two rows.
+        // Yield to the event loop between rows, so that an abort takes effect.
         await sleep(systemClock, 0, signal)
         const row = { ...measure(world, method, { seed, messagesPerRow }), expectedHops: expected(size) }
         rows.push(row)
@@ -107,10 +108,10 @@ export async function simulateLookups(options: LookupOptions): Promise<LookupRow
   return rows
 }
 
-/** A lookup by Kademlia and one by Chord, both of median length, in a network of that size. */
+/** Traces one Kademlia lookup and one Chord lookup of median length, in a network of `nodes` nodes. */
 export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: number; seed: number }): ClosingIn[] {
   const random = seededRandom(seed)
-  const world = new World(randomPopulation(nodes, random), 0)
+  const world = new LookupWorld(randomPopulation(nodes, random), 0)
   const methods = [new Kademlia(world, { questions: paperQuestions }), new Chord(world, { hasFingers: true })]
   return methods.map((method) => {
     const median = rows.find((row) => row.nodes === nodes && row.method === method.name)?.hops.median
@@ -123,25 +124,25 @@ export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: 
   })
 }
 
-function methodsOf(world: World): { method: Method; expected: (nodes: number) => number }[] {
+function methodsOf(world: LookupWorld): { method: Method; expected: (nodes: number) => number }[] {
   return [
     { method: new Kademlia(world, { questions: paperQuestions }), expected: kademliaSteps },
-    { method: new Kademlia(world, { questions: limits.openDhtQuestionsMax }), expected: kademliaSteps },
+    { method: new Kademlia(world, { questions: networkLimits.openDhtQuestionsMax }), expected: kademliaSteps },
     { method: new Chord(world, { hasFingers: true }), expected: chordSteps },
     { method: new Flood(world), expected: floodSteps },
     { method: new Chord(world, { hasFingers: false }), expected: ringSteps },
   ]
 }
 
-/** As many lookups as the row has messages for. Whoever is gone asks nothing. */
+/** Runs lookups from random online nodes until the row's message budget is spent, or `lookupsMost` have run. */
 export function measure(
-  world: World,
+  world: LookupWorld,
   method: Method,
   { seed, messagesPerRow = messagesMost }: { seed: number; messagesPerRow?: number | undefined },
 ): Omit<LookupRow, 'expectedHops'> {
   const random = seededRandom(seed)
   const nodes = world.population.size
-  const trips: Trip[] = []
+  const trips: LookupResult[] = []
   let [messages, known] = [0, 0]
   while (trips.length < lookupsLeast || (trips.length < lookupsMost && messages < messagesPerRow)) {
     let asker = Math.floor(random.unit() * nodes)

@@ -1,32 +1,32 @@
-// What the theory says that a lookup takes, in steps to the first node that has the record. With k copies of a record a
-// lookup is done once it is among the k nodes nearest to the key: n/k such places are to be told apart.
-import { limits } from '../../../core/limits.ts'
+// The theoretical number of steps to the first node that has a record. With k copies, a lookup ends at any of the k
+// nodes nearest to the key, so it has to find one of n/k regions.
+import { networkLimits } from '../../../network/p2p/limits.ts'
 import { neighbours } from './flood.ts'
 import { copies } from './world.ts'
 
 const places = (nodes: number) => Math.max(1, nodes / copies)
 
 /**
- * Each step goes to the half of what is left on the key's side, and in it to the nearest of k nodes that stand there at
- * random: on average they share 4.7 more bits with the key. So one node in 50 is left after each step.
+ * Each step gains one bit by choosing the bucket on the key's side. The nearest of the k random nodes in that bucket
+ * shares 4.7 more bits with the key on average. So one node in 50 remains after each step.
  */
 export function kademliaSteps(nodes: number): number {
   let bits = 1
-  for (let more = 1; more <= 32; more++) bits += 1 - (1 - 2 ** -more) ** limits.dhtServersPerDistance
+  for (let more = 1; more <= 32; more++) bits += 1 - (1 - 2 ** -more) ** networkLimits.dhtServersPerDistance
   return Math.max(1, Math.log2(places(nodes)) / bits)
 }
 
-/** A finger for each bit of the way; half of the bits are 0 and need no step. The last step is in the list of followers. */
+/** One finger hop for each 1 bit of the distance, which is half of the bits, plus a final hop to a successor. */
 export function chordSteps(nodes: number): number {
   return 1 + Math.log2(places(nodes)) / 2
 }
 
-/** Half of the ring, as many nodes at a time as one knows. */
+/** A lookup crosses half of the ring on average, one successor list at a time. */
 export function ringSteps(nodes: number): number {
   return Math.max(1, places(nodes) / 2)
 }
 
-/** Each step reaches so many times as many nodes as the one before. */
+/** Each step multiplies the number of nodes reached by `neighbours`. */
 export function floodSteps(nodes: number): number {
   return Math.max(1, Math.log2(places(nodes)) / Math.log2(neighbours))
 }

@@ -1,16 +1,16 @@
-// What every way of looking something up has in common: who is gone without anybody knowing, how long a question takes, and
-// what is counted. Questions go over the internet: whoever is not connected yet must be dialed first.
+// The model that all lookup methods share: which nodes are offline, how long a query takes, and what is measured.
+// Latencies are those of the internet, and a node that is not connected yet must be dialed first.
 import { limits } from '../../../core/limits.ts'
-import { times } from '../../../core/times.ts'
+import { networkTimes } from '../../../network/p2p/limits.ts'
 import type { Population } from './population.ts'
 
-/** How a lookup went. */
-export interface Trip {
+/** The result and cost of one lookup. */
+export interface LookupResult {
   /** A node that has the record was found. */
   isFound: boolean
-  /** Steps to it: 1 for one that the asker knew itself, 2 for one that it was told of by such a node, and so on. */
+  /** Steps to that node: 1 for a contact of the asker, 2 for a contact of that contact, and so on. */
   hops: number
-  /** Questions and answers until then. */
+  /** The number of queries and responses. */
   messages: number
   /** Nodes asked, and those of them that did not answer. */
   asked: number
@@ -18,25 +18,25 @@ export interface Trip {
   tookMs: number
 }
 
-/** A network in which nodes look for records by key. */
+/** An algorithm that finds records by key. */
 export interface Method {
   name: string
-  /** How many others a node knows. */
+  /** The size of a node's routing table. */
   knows(node: number): number
-  /** `path` is given the nodes by which the record was found, one for each step. */
-  lookUp(asker: number, key: number, path?: number[]): Trip
+  /** Runs one lookup. If `path` is given, Kademlia and Chord append the nodes that led to the record, one per step. */
+  lookUp(asker: number, key: number, path?: number[]): LookupResult
 }
 
-/** Copies of a record, in every kind of network: what the running DHT has. */
+/** Every method stores as many copies of a record as the real DHT. */
 export const copies = limits.dhtReplicas
 
 const medianRoundTripMs = 80
-/** TCP, then the handshakes of libp2p. */
+/** Round trips of a dial: TCP, then the handshakes of libp2p. */
 const dialRoundTrips = 4
 
-export class World {
+export class LookupWorld {
   readonly population: Population
-  /** The part of the nodes that is gone since tables were made and records written; the others do not know. */
+  /** The fraction of nodes that went offline, unnoticed, after routing tables were built and records written. */
   readonly gone: number
 
   constructor(population: Population, gone: number) {
@@ -48,13 +48,13 @@ export class World {
     return this.gone > 0 && this.population.chance(node, 1) < this.gone
   }
 
-  /** A question and its answer. A node that is gone costs all the time that a dial has. */
+  /** The duration of a query and its response. An offline node costs a full dial timeout. */
   questionMs(from: number, to: number, isConnected: boolean): number {
-    if (this.isGone(to)) return times.dialAddressMs
+    if (this.isGone(to)) return networkTimes.dialAddressMs
     return this.roundTripMs(from, to) * (isConnected ? 1 : 1 + dialRoundTrips)
   }
 
-  /** Most are near the median, and a few take several times as long. */
+  /** Roughly log-normal: most round-trip times are near the median, and a few are several times as long. */
   roundTripMs(a: number, b: number): number {
     const [low, high] = a < b ? [a, b] : [b, a]
     const { population } = this

@@ -1,5 +1,6 @@
-// Every check of the simulator, by the moment at which it runs. A check does nothing if its workload is not part of the run.
-// Some workloads also check what they are told while they work: claimed copies, acknowledged objects and revocations.
+// The checks of the whole-peer simulator, by the phase in which they run. A check does nothing if its workload is not
+// part of the run. Some workloads also check responses as they arrive: claimed copies, acknowledged objects and
+// revocations.
 import { checkObjects } from '../buckets/linearizable.ts'
 import { checkConverted, checkConverts, searchPlaintext } from '../conversion/ending.ts'
 import { checkDisks, checkReports } from '../folders/ending.ts'
@@ -37,7 +38,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     converted: ({ conversion }, judged) => conversion && checkConverted(conversion, judged),
     verdicts: checkVerdicts,
   },
-  /** Once, afterwards. These may change the stores. */
+  /** These run once at the end, and may change the stores. */
   last: {
     secrecy: ({ rights }) => rights?.witness.search(),
     plaintext: ({ conversion }, judged) => conversion && searchPlaintext(conversion, judged),
@@ -47,7 +48,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     restores: ({ versions }, judged) => versions && checkRestores(versions, judged),
     objects: async ({ bucket }, judged) => bucket && checkObjects(await bucket.readEverywhere(), judged),
     kits: ({ kits }) => kits?.checkKeys(),
-    // They destroy machines, so they come last.
+    // These two checks destroy machines, so they come last.
     attack: ({ locks }, judged) => locks && checkAttack(locks, judged),
     fire: ({ kits }, judged) => kits && checkFire(kits, judged),
   },

@@ -1,7 +1,8 @@
-// What a status claims about the copies of shared content, which is the part of its verdict that the disks can confirm.
+// Extracts from a status whether it claims that shared content has enough copies. That is the part of its verdict that
+// checkers can verify against the disks.
 import type { Status } from '../../../api/peer.ts'
 
-/** These make the verdict unsafe however many copies there are, and must not hide a false claim about those. */
+/** Causes of an unsafe verdict that are unrelated to copies. They are ignored, or they would mask a false claim. */
 const otherCauses = ['keyUnprinted', 'kitOutdated', 'lock', 'held', 'unshareable', 'localChanges']
 
 export function copiesClaimOf({ safety, findings = [] }: Status): { isSafe: boolean; message: string } {

@@ -1,8 +1,8 @@
-// Reads DAGs and folder states straight from the simulated disks, without any call to a peer.
-// A node that was seen once is remembered, so that what it links to is still known after all its copies are gone.
+// Reads DAGs and folder states directly from the simulated disks, without calling a peer. Nodes are cached, so their
+// links are still known after all their copies are lost.
 import type { CID } from 'multiformats/cid'
-import { Block, codecs, impliedBytes, keyOfBlock } from '../../../core/block.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
+import { Block, codecs, impliedBytes, keyOfBlock } from '../../../core/block.ts'
 import { decodeState } from '../../../folders/map/encoding.ts'
 import { Nodes } from '../../../folders/map/nodes.ts'
 import type { Directory, Dot, State } from '../../../folders/map/types.ts'
@@ -21,9 +21,9 @@ export class Dags {
   readonly #read: (cid: CID) => Uint8Array | undefined
   readonly #nodes = new Map<string, { block: Block; links: CID[] }>()
   readonly #map: Nodes
-  /** What people call a block in a history. */
+  /** By block key, the readable name used in a history. */
   readonly names = new Map<string, string>()
-  /** Keys of the blocks of pins that have links. */
+  /** The keys of the inner nodes of pinned DAGs. */
   readonly linking = new Set<string>()
 
   static onDisks(peers: readonly Peer[]): Dags {
@@ -57,7 +57,7 @@ export class Dags {
     const found = new Map<string, CID>()
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
       const key = keyOfBlock(cid)
-      // A manifest links to a node as if it were a leaf.
+      // A manifest links to inner nodes by raw CIDs, so visit a block again when it appears with its real codec.
       const known = found.get(key)
       if ((known && (known.code !== codecs.raw || cid.code === codecs.raw)) || impliedBytes(cid)) continue
       found.set(key, cid)
@@ -71,7 +71,7 @@ export class Dags {
     return node && decodeState(node.block.bytes)
   }
 
-  /** Throws if a node of the map has never been seen on a disk. */
+  /** The files and earlier versions below a directory. Throws if a node of the map has never been seen on a disk. */
   async filesOf(directory: Directory | undefined, above = ''): Promise<FileEntry[]> {
     const files: FileEntry[] = []
     for (const [name, { live, past, below }] of directory ? await this.#map.rows(directory.names) : []) {

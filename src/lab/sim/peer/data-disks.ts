@@ -1,5 +1,6 @@
-// Added disks of simulated machines, and what happens to them. Users add and remove them through the operations. The ledger learns of
-// the copies that a dead disk takes, so the checks of copies and verdicts apply, and two checks here look at the store itself.
+// Faults of the additional data disks of simulated machines. Users add and remove disks through the peer's operations.
+// Copies on a failed disk are recorded as lost in ledger.ts, so the usual checks of copies and verdicts apply. Two more
+// checks here inspect the store itself.
 import { codeOf } from '../../../base/errors.ts'
 import { storeTimes } from '../../../content/store/limits.ts'
 import { pick } from '../random.ts'
@@ -24,7 +25,7 @@ async function attempt(
   if (work) history.event(`${peer.name} ${what}${failure ? `: ${failure}` : ''}`)
 }
 
-/** Adds new disks until the machine has two. */
+/** Adds data disks until the machine has two besides its home directory. */
 export async function addDisks(world: Stage, peer: Peer): Promise<void> {
   const { volumes } = peer.disk.blocks.memory
   for (let count = addedPaths(peer).length; count < 2; count++) {
@@ -34,7 +35,7 @@ export async function addDisks(world: Stage, peer: Peer): Promise<void> {
   }
 }
 
-/** Removes a disk, or moves the blocks off the home. A machine without disks gets some. */
+/** Removes a disk, or moves the blocks out of the home directory. A machine without added disks gets two instead. */
 export async function removeDisk(world: World, peer: Peer): Promise<void> {
   const paths = addedPaths(peer)
   if (paths.length === 0) return await addDisks(world, peer)
@@ -56,10 +57,7 @@ export function unplugDisk(world: World, peer: Peer): void {
   })
 }
 
-/**
- * Destroys one of two working disks for good; false if the machine has no two. The returned path is what `disks.remove` takes with
- * `lost`.
- */
+/** Destroys one of at least two working disks, and returns its path for `disks.remove`. False if there are fewer. */
 export function killDisk(world: World, peer: Peer): string | false {
   const { history, random, ledger, judged } = world
   const { blocks } = peer.disk
@@ -69,7 +67,8 @@ export function killDisk(world: World, peer: Peer): string | false {
   const lost = ledger.destroy(peer, () => blocks.kill(path))
   history.event(`${path} of ${peer.name} dies with ${lost.length} blocks`)
   const { run } = peer
-  // By the machine's own clock, which stands still while it sleeps. Its disk may be slow, or busy with a removal.
+  // Wait by the machine's own clock, which pauses during sleep. The delay is generous, since the disk may be slow or
+  // busy with a removal.
   run!.clock.timer(10 * storeTimes.diskCheckMs, () => {
     const store = peer.run === run ? run!.program?.store : undefined
     if (!store) return
@@ -81,7 +80,9 @@ export function killDisk(world: World, peer: Peer): string | false {
   return path
 }
 
-/** A disk dies, and in half of the cases its owner replaces it. A machine without two disks gets them. */
+/**
+ * Destroys a disk, which its owner replaces in half of the cases. Without two working disks, calls `addDisks` instead.
+ */
 export function loseDisk(world: World, peer: Peer): void {
   const path = killDisk(world, peer)
   if (!path) return void addDisks(world, peer)

@@ -1,26 +1,32 @@
-// A real LocalPeer on a simulated machine. Only the host, the home and the user's files are simulated. The host keeps and replaces
-// cluster secrets, but the simulated network does not check them.
+// A real LocalPeer on a simulated machine. The network host, the home directory, the store's disk and the user's files
+// are simulated. The host keeps and replaces cluster secrets, but the simulated network does not check them.
 import { Scope } from '../../../base/scope.ts'
-import { sha256 } from '../../../core/block.ts'
-import type { Dht } from '../../../core/ports.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../../content/files/write/written-pieces.ts'
-import { type Config, mergeConfig } from '../../../peer/home/config.ts'
-import { Home } from '../../../peer/home/home.ts'
-import { decodeSecrets, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
-import type { Alert, AlertPorts } from '../../../peer/node/observer.ts'
-import { assembleOnline, type Environment, type Online, type OnlineHost, type OnlinePorts } from '../../../peer/node/online.ts'
-import { LocalPeer } from '../../../peer/operations/local-peer.ts'
-import { ledgerRows } from '../../../network/rights/ledger.ts'
 import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import type { Store } from '../../../content/store/open.ts'
+import { sha256 } from '../../../core/block.ts'
+import type { Dht } from '../../../core/ports.ts'
+import { decodeSecrets, type Secrets, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
+import { ledgerRows } from '../../../network/rights/ledger.ts'
+import { type Config, mergeConfig } from '../../../peer/home/config.ts'
+import { Home } from '../../../peer/home/home.ts'
+import type { Alert, AlertPorts } from '../../../peer/node/observer.ts'
+import {
+  assembleOnline,
+  type Environment,
+  type Online,
+  type OnlineHost,
+  type OnlinePorts,
+} from '../../../peer/node/online.ts'
+import { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { UserDisk } from '../folders/user-disk.ts'
 import type { Doors } from '../kits/doors.ts'
 import { simulatedEnvelopes } from '../proofs.ts'
 import { meetInviters } from '../records/peer.ts'
 
-/** What a machine got for its ticket. */
+/** The secrets and ledger statements that a machine received by redeeming its ticket. */
 export interface Ticket {
   secrets: Secrets
   statements: readonly Uint8Array[]
@@ -28,14 +34,14 @@ export interface Ticket {
 
 export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
   settings: Partial<Config>
-  /** One for each folder that may have a directory. */
+  /** The user's disks: one for each folder that may have a directory. */
   disks: readonly UserDisk[]
   ticket?: Ticket | undefined
-  /** Only runs with kits have them. */
+  /** Set only in runs that use recovery kits. */
   doors?: Doors | undefined
   /**
-   * Gets every alert of this machine, as its desktop would. Skipped time counts as sleep, except on a machine whose presence is
-   * `always`; any other machine sees a member gone only while time runs.
+   * Receives this machine's desktop alerts. Skipped time counts towards another member's absence only if this machine's
+   * presence is `always`; other machines treat it as their own sleep.
    */
   onAlert?: ((alert: Alert) => void) | undefined
 }
@@ -124,7 +130,7 @@ class SimulatedHome extends Home {
     this.#ports = ports
   }
 
-  /** Simulated time would pass at random while a real file is read. */
+  /** Real files are forbidden: simulated time would advance unpredictably during the I/O. */
   override at(name: string): never {
     throw new Error(`a simulated home has no file ${name}`)
   }
@@ -188,10 +194,14 @@ function hostOf(
     change: nothing,
     onOwnCopy: () => () => {},
     suspectCopyAt() {},
+    stayConnected() {},
   }
 }
 
-/** With the network key alone a machine can neither check a proof of membership nor read broadcasts. */
+/**
+ * The ports of a storage machine. It has only the network key, so it can neither check a proof of membership nor read
+ * broadcasts.
+ */
 function withoutSecret(ports: MachinePorts): MachinePorts {
   return {
     ...ports,

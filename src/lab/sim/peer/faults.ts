@@ -1,4 +1,4 @@
-// The faults that a preset can add to those of any cluster (../faults.ts). Each gets a machine that is running.
+// Faults that a preset can add to the generic ones in ../faults.ts. Each function receives a running machine.
 import type { CID } from 'multiformats/cid'
 import { reveal } from '../../../core/sealed.ts'
 import type { Part } from '../history/snapshots.ts'
@@ -19,7 +19,7 @@ export const faultTable = {
     const content = heldShare(world, peer, 0.5).filter((cid) => world.pool?.dags.isContent(cid))
     rot(world, peer, content)
   },
-  /** All copies of one block of a file or a pin. */
+  /** Corrupts all copies of one block of a file or a pin. */
   rotEverywhere(world) {
     const { random, ledger, pool: { texts = [], pinned = [] } = {} } = world
     const blocks = random.unit() < 0.6 ? texts.map(({ block }) => block) : pinned.flatMap(({ blocks }) => blocks)
@@ -28,14 +28,14 @@ export const faultTable = {
     const { cid } = pick(random, held)
     for (const peer of ledger.members()) rot(world, peer, [cid])
   },
-  /** The catalog still lists them, and the next audit must notice it. */
+  /** Destroys a machine's blocks while its catalog still lists them. The next audit must detect that. */
   loseAllBlocks({ faults, history, ledger }, peer) {
     if (!faults.mayLose(peer)) return
     faults.wiped.add(peer.name)
     history.event(`${peer.name} loses all its blocks`)
     ledger.destroy(peer, () => peer.disk.blocks.loseAll())
   },
-  /** For longer than the grace time, as is the next. */
+  /** Partitions off up to half of the members. Like `switchOff`, it is meant to outlast the repair grace period. */
   isolate({ cluster, history, ledger, random }) {
     const [members, forMs] = [ledger.members(), 40_000 + 80_000 * random.unit()]
     const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
@@ -52,14 +52,14 @@ export const faultTable = {
       cluster.time.schedule(forMs, () => faults.start(peer))
     })
   },
-  /** Versions expire, and the trash is emptied. */
+  /** Skips three days, so that versions with a short retention period expire and the trash is emptied. */
   passDays({ history, cluster, ledger }) {
     history.event('three days pass')
     cluster.skip(3 * dayMs)
     ledger.update()
   },
   cutPowerInWrite: ({ faults }, peer) => faults.cutPowerInWrite(peer),
-  /** Often a machine loses power while it stores or replicates them. */
+  /** Adds many pins at once, and often cuts a machine's power while they are stored or replicated. */
   burstOfPins({ pool, storage, cluster, faults, users, random }, peer) {
     if (storage.has(peer) || peer.run?.clock.asleep) return
     pool!.burst(peer)
@@ -67,7 +67,7 @@ export const faultTable = {
     const victim = pick(random, cluster.peers)
     cluster.time.schedule(500 * random.unit() ** 2, () => users.isWorking && faults.cutPowerInWrite(victim))
   },
-  /** Once in a run. The machine has to get the ledger from members that it cannot check. */
+  /** Wipes a storage machine, once per run. It must then get the ledger from members that it cannot authenticate. */
   wipeStorage({ storage, faults, history, cluster, users, random }) {
     const [peer, ticket] = pick(random, [...storage])
     if (faults.wiped.size > 0 || !peer.run?.program) return
@@ -80,7 +80,7 @@ export const faultTable = {
   },
   snapshot({ versions, cluster, faults, users, random }, peer) {
     if (random.unit() < 0.5) return versions!.snapshots.take(peer)
-    versions!.look([peer])
+    versions!.observe([peer])
     void cluster.stop(peer).then(() => {
       users.abandon(peer)
       if (!peer.run) versions!.snapshots.take(peer)
@@ -90,7 +90,7 @@ export const faultTable = {
   rollBackMachine: (world, peer) => rollBack(world, peer, 'machine'),
   rollBackHome: (world, peer) => rollBack(world, peer, 'home'),
   rollBackFiles: (world, peer) => rollBack(world, peer, 'files'),
-  /** Most clocks are corrected, some only after the run's last fault. */
+  /** Shifts a clock by years. Most clocks are corrected later, some only after the run's last fault. */
   jumpYears({ history, cluster, random }, peer) {
     const years = pick(random, [-10, -1, 1, 10])
     const set = (by: number): void => {
@@ -101,7 +101,7 @@ export const faultTable = {
     if (random.unit() < 0.8) cluster.time.schedule(2_000 + 90_000 * random.unit() ** 2, () => set(-years))
   },
   saveOften: ({ versions }, peer) => versions!.saveOften(peer),
-  /** The folder's disk, and half of the time the home's too. */
+  /** Fills the folder's disk for a while, and half of the time also the disk of the home directory. */
   fillDisks({ versions, history, cluster, random }, peer) {
     const [{ disk }, withHome] = [versions!.machines.get(peer.name), random.unit() < 0.5]
     history.event(`the folder's disk of ${peer.name} is full${withHome ? ', and that of its home' : ''}`)
@@ -112,7 +112,7 @@ export const faultTable = {
     set(true)
     cluster.time.schedule(2_000 + 18_000 * random.unit(), () => set(false))
   },
-  /** Some machines lose power or run out of space in the seconds in which they do their parts. */
+  /** Starts making the folder private. Some machines lose power or run out of space during the conversion. */
   convert({ conversion, cluster, faults, random }) {
     if (!cluster.peers[0]!.run?.clock.asleep) void conversion!.convert()
     for (const peer of cluster.peers.filter(() => random.unit() < 0.4))
@@ -139,7 +139,10 @@ function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
   return disk.blocks.held().filter(() => random.unit() < share)
 }
 
-/** Only the pool accounts for losses. Other blocks rot only if two more machines hold them, so that none of them may be lost. */
+/**
+ * Corrupts blocks. Only the checks of the pool workload tolerate losses, so other blocks are corrupted only if two more
+ * machines hold them, unless `rotsAnything` is set.
+ */
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
   const sealed = rights?.witness.disks
   sealed?.update()

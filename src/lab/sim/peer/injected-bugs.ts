@@ -1,5 +1,5 @@
-// Bugs for the checks to find, one at a time. Each replaces a port of the pins, or alters the components of a peer or its open
-// folders. Nothing in production does either.
+// Deliberate bugs, injected one at a time to verify that the checks detect them. Each replaces a dependency of the pins
+// component, or modifies a peer's components or open folders. Production code does neither.
 import type { Member } from '../../../core/member.ts'
 import type { FetchSession } from '../../../core/ports.ts'
 import { type RootEdit, RootsView } from '../../../core/roots.ts'
@@ -7,8 +7,8 @@ import { plainCid } from '../../../core/sealed.ts'
 import { registerPrefix } from '../../../folders/commits/register.ts'
 import { stageAnswers, stagingProtocol } from '../../../folders/commits/staging.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import type { Components, Ports } from '../../../peer/node/assemble.ts'
 import type { State } from '../../../network/rights/state.ts'
+import type { Components, Ports } from '../../../peer/node/assemble.ts'
 import { overriding } from '../overriding.ts'
 
 type Spoil = NonNullable<Ports['spoil']>
@@ -30,9 +30,9 @@ const ofPins = {
   // The writer of a group keeps only its manifest, before anybody has proven a copy.
   'drops-own-writes': (real) =>
     withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
-  // Named roots are never replaced by ones that keep less.
+  // The store's garbage collection roots are never removed or reduced to metadata, so no content is released.
   'never-releases': (real) => withEdits(real, (edit) => (edit.root ? { ...edit, metadataOnly: false } : [])),
-  // A holder does not count what it holds already.
+  // A holder does not count its existing copies against its capacity.
   'ignores-capacity': (real) => ({ ...real, store: overriding(real.store, { heldBytes: 0 }) }),
 } satisfies Record<string, Spoil>
 
@@ -40,7 +40,7 @@ const ofWholePins = {
   // A holder claims a pin when only its root has arrived.
   'held-too-soon': (real) =>
     withSessions(real, (session) => ({ fetchDag: async (cid, options) => void (await session.get(cid, options)) })),
-  // A coordinator hears `held` where a member has said `fetching`. These are texts of DAG-CBOR, with their lengths.
+  // A coordinator receives `held` when a member responds `fetching`. The patterns are length-prefixed CBOR strings.
   'trims-too-soon': (real) => ({
     ...real,
     async openCalls(options) {
@@ -50,7 +50,7 @@ const ofWholePins = {
       return overriding(calls, { call: async (...given) => spoil(await calls.call(...given)) })
     },
   }),
-  // A coordinator that is cut off takes every member for alive.
+  // A partitioned coordinator considers every member alive.
   'names-blindly': ({ membership, ...real }) => {
     const alive = (member: Member): Member => ({ ...member, liveness: 'alive' })
     const members = (): Member[] => membership.members().map(alive)
@@ -62,12 +62,12 @@ const ofWholePins = {
 } satisfies Record<string, Spoil>
 
 const ofRights = {
-  // The first key encrypts everything, whoever has had it.
+  // A folder keeps encrypting with its first key, even after a reader is revoked.
   'keeps-old-key': (real) => {
     real.keys.current = async (folder) => real.keys.held(folder)[0]!.key
     return real
   },
-  // Folders take every reader for a writer.
+  // Folders treat read-only machines as writers.
   'ignores-read-only': (real) => ({
     ...real,
     ledger: overriding(real.ledger, {
@@ -76,13 +76,13 @@ const ofRights = {
       },
     }),
   }),
-  // Storage machines are in the circle of readable records and pins.
+  // Storage machines are treated as members, and so receive unencrypted records and pins.
   'trusts-storage': (real) => {
     const roleOf = real.ledger.roleOf.bind(real.ledger)
     real.ledger.roleOf = (peer) => (roleOf(peer) === 'storage' ? 'member' : roleOf(peer))
     return real
   },
-  // A writer looks for other copies of what it encrypts.
+  // A writer queries its peers for the plaintext CID of each block that it encrypts, which leaks the hash.
   'asks-by-plain-cid': (real) => {
     const current = real.keys.current.bind(real.keys)
     real.keys.current = async (folder) => {
@@ -111,7 +111,7 @@ const ofCommits = {
           : options,
       ),
   }),
-  // A commit that has lost a race overwrites the register instead of reading it again.
+  // A bucket commit that has lost a race overwrites the winner's record (the "register") instead of starting over.
   'overwrites-the-register': (real) => {
     const put: Components['records']['put'] = async (key, value, options) => {
       if (!key.startsWith(registerPrefix)) return await real.records.put(key, value, options)
@@ -123,16 +123,16 @@ const ofCommits = {
 } satisfies Record<string, Tamper>
 
 const ofFolders = {
-  // Every run goes on counting under the same writer ID, and a merge believes the counts.
+  // A restarted peer always reuses its writer ID, and merges trust the counters.
   'reuses-counters': ({ writers, state }) => {
     Object.defineProperty(writers, 'isConfirmed', { value: true })
-    state.keepMs = () => Number.NEGATIVE_INFINITY
+    Object.defineProperty(state.policy, 'keepMs', { value: () => Number.NEGATIVE_INFINITY })
   },
 } satisfies Record<string, Bug['folder']>
 
-/** What release 0.3.0 did. */
+/** Bugs that make a peer claim falsely that data can be recovered. */
 const ofClaims = {
-  // A key counts as a way back although it was never shown.
+  // A key counts as a means of recovery although it was never shown to the user.
   'counts-unprinted-keys': {
     components(real) {
       const put: Components['records']['put'] = (key, value, options) =>
@@ -140,13 +140,13 @@ const ofClaims = {
       return { ...real, records: overriding(real.records, { put }) }
     },
   },
-  // A snapshot of a lean folder only refers to the user's files.
+  // A snapshot of a lean folder only refers to the user's files, instead of storing their content.
   'snapshots-no-content': {
     folder({ replication }) {
       replication.secureContent = async () => {}
     },
   },
-  // A holder does not tell a kit what is in its trash.
+  // A holder does not report its trash during a restore from a kit.
   'hides-the-trash': {
     components: (real) => ({
       ...real,

@@ -1,5 +1,7 @@
-// The true copies of each block, and every copy that a fault has destroyed. A copy is a block in a member's store that is
-// durable and matches its hash. Bytes that are only in a user's file are never a copy.
+// The simulator's ground truth, unrelated to the ledger of roles: the existing copies of each block, and every copy
+// that a fault has destroyed. A copy is a durable block in a member's store that matches its hash; a user's file never
+// counts. A loss is "excused", which means that a status may still count the copy, until the cluster has had time to
+// detect it.
 import type { CID } from 'multiformats/cid'
 import { keyOfBlock } from '../../../core/block.ts'
 import { times } from '../../../core/times.ts'
@@ -8,16 +10,16 @@ import type { Cluster } from '../cluster.ts'
 import type { Faults } from '../faults.ts'
 import type { Peer, PeerProgram } from './program.ts'
 
-/** A driver asks each holder again after this time, so a loss that can be noticed must be known by then. */
+/** A coordinator queries each holder again after this time, so a detectable loss must be known by then. */
 const noticeMs = times.pinsConfirmedMs
-/** Skipped time lets nobody work, so they get this much running time on top. */
+/** Additional running time to detect a loss, since no work happens during skipped time. */
 const catchUpMs = 60_000
 
 interface Loss {
   peer: Peer
-  /** `left`: the member took its disk away, or gave up its copy, in good order. */
+  /** `left`: the member left the cluster or released its copy, without a fault. */
   kind: 'destroyed' | 'left'
-  /** Cluster time from which it can be noticed; undefined for rot that no scrub has read yet. */
+  /** When the loss became detectable, skipped time included. Undefined for rot that no scrub has read yet. */
   sinceMs: number | undefined
   /** Simulated time until which a status may count the copy. */
   untilMs: number
@@ -29,7 +31,7 @@ interface LedgerDeps {
   storage: { has(peer: Peer): boolean }
 }
 
-export class Ledger {
+export class CopyLedger {
   readonly #cluster: Cluster<PeerProgram>
   readonly #deps: LedgerDeps
   /** The disk that each member was last seen with. */
@@ -42,7 +44,7 @@ export class Ledger {
     this.#deps = deps
   }
 
-  /** Those that may hold plain content, running or not. */
+  /** The members that may hold unencrypted content, running or not. */
   members(): Peer[] {
     const { faults, storage } = this.#deps
     return this.#cluster.peers.filter((peer) => !faults.gone.has(peer) && !storage.has(peer))
@@ -52,7 +54,7 @@ export class Ledger {
     return this.members().filter(({ disk }) => disk.blocks.holds(cid))
   }
 
-  /** Members whose copy is gone, and which a status may still count. */
+  /** Members that have lost their copy of the block, but that a status may still count as holders. */
   excusedFor(cid: CID): Peer[] {
     return this.#lossesOf(cid).flatMap(({ peer, untilMs }) => (this.#cluster.time.nowMs < untilMs ? [peer] : []))
   }
@@ -81,7 +83,7 @@ export class Ledger {
     return held
   }
 
-  /** Records the copies that a fault takes which the machine can notice at once, and returns them. */
+  /** Runs a fault that the machine can detect immediately. Records and returns the blocks that it destroys. */
   destroy(peer: Peer, fault: () => void): CID[] {
     this.update()
     const before = peer.disk.blocks.held()
@@ -91,13 +93,13 @@ export class Ledger {
     return lost
   }
 
-  /** A machine that becomes lean or partial gives up its copies of the folder, as one that leaves does. */
+  /** Records that a machine releases its copies by becoming lean or partial. This counts like leaving. */
   giveUp(peer: Peer, cids: readonly CID[]): void {
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
     this.#add(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
   }
 
-  /** Runs a scrub. Rot from before its start can be noticed from its end. */
+  /** Runs a scrub. Rot that existed at its start counts as detectable once it ends. */
   async scrub(peer: Peer, program: PeerProgram): Promise<void> {
     const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
     await program.peer.verify()

@@ -1,5 +1,5 @@
-// How each machine uses one folder: its role, and its user's files. Both outlive crashes. The user's files are lost together with
-// the store's disk, half of the time.
+// How each machine uses one folder (its `Role`, see program.ts), and the disk with its user's files. Both survive
+// crashes. When the store's disk is lost, the user's disk is also lost half of the time.
 import type { Random } from '../../../base/random.ts'
 import type { BlockDisk } from '../block-disk.ts'
 import type { MachinePorts } from '../cluster.ts'
@@ -12,7 +12,7 @@ export interface Machine {
   disk: UserDisk
   /** It has been lean or partial, so an edit may have destroyed content that no store had yet. */
   wasLean: boolean
-  /** CIDs of the files and blocks that its user has added. */
+  /** The `keyOfBlock` of each block that its user has added. */
   readonly added: Set<string>
 }
 
@@ -26,7 +26,7 @@ export interface MachinesOptions {
 export const hasDirectory = (role: Role): boolean => role !== 'bare' && role !== 'holder'
 export const isLean = (role: Role): boolean => role === 'lean' || role === 'partial'
 
-export class Machines {
+export class FolderMachines {
   readonly folder: FolderSpec
   readonly #all = new Map<string, Machine & { blocks: BlockDisk }>()
   readonly #writings: Writings = new Map()
@@ -44,13 +44,13 @@ export class Machines {
     return this.#all.get(name)!
   }
 
-  /** Called at each start of a machine; `blocks` is the disk of its store. */
+  /** Returns a starting machine's role and disk, which its first start creates. `blocks` is the disk of its store. */
   start(ports: MachinePorts, blocks: BlockDisk, { isStorage }: { isStorage: boolean }): Machine {
     const { folder, roles, hasQuirks } = this.#options
     const newDisk = (): UserDisk => new UserDisk(ports, this.#writings, { isPlain: !hasQuirks, root: folder.root })
     let machine = this.#all.get(ports.name)
     if (!machine) {
-      // The first machine shares the folder.
+      // The first machine shares the folder, so it cannot be a mere holder.
       const possible = roles.filter((role) => this.#all.size > 0 || role !== 'holder' || roles.length === 1)
       const role = isStorage ? 'holder' : pick(this.#random, possible)
       machine = { role, disk: newDisk(), wasLean: isLean(role), added: new Set(), blocks }
@@ -62,7 +62,7 @@ export class Machines {
     return machine
   }
 
-  /** Those that use the folder and have not opened it yet do so. */
+  /** Starts opening the folder on each of these peers that uses it and has not opened it yet. */
   open(peers: readonly Peer[]): void {
     for (const peer of peers) {
       const [program, { role }] = [programOf(peer), this.get(peer.name)]

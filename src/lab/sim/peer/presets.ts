@@ -1,4 +1,4 @@
-// The simulations that `potluck sim` offers on the whole peer. Each draws the shape of a run from its seed.
+// The presets of `potluck sim` that run whole peers. Each derives a run's parameters, its `Shape`, from the seed.
 import type { Random } from '../../../base/random.ts'
 import { drawFeatures } from '../claims/features.ts'
 import { pick } from '../random.ts'
@@ -8,12 +8,12 @@ import type { Role } from './program.ts'
 import { dayMs, type Shape } from './stage.ts'
 
 export interface Preset {
-  /** Defaults. */
+  /** `peers` and `steps` are the defaults of the command's options. */
   peers: number
   steps: number
   peersMin: number
   bugs: readonly BugName[]
-  /** Each fault is as likely as each of those that any cluster has, so a name may be repeated. */
+  /** Each entry of `faults` is as likely as one generic fault. Repeat a name to make it more likely. */
   shapeOf(random: Random): Shape & { faults: readonly FaultName[] }
 }
 
@@ -65,7 +65,7 @@ function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
 
 export const presets = {
   claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
-  // Admissions are not simulated, so the members of a cluster with roles neither come nor go.
+  // Admission is not simulated, so runs with roles have no joins or leaves.
   peer: {
     ...{ peers: 4, steps: 30, peersMin: 4, bugs: [...bugNames, ...claimBugs] },
     shapeOf(random) {
@@ -80,7 +80,8 @@ export const presets = {
           pool: poolOf(random, 0.1),
           faults: [...poolFaults, ...bursts],
         }
-      // An admin that is interrupted after a purge leaves its content in custody for the retention period, which a run must outlast.
+      // If an admin is interrupted after a purge, holders keep the purged content for the retention period. Keep that
+      // short, since the run must outlast it.
       const pool = { ...poolOf(random, 0), keepMs: dayMs }
       return {
         ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },
@@ -153,7 +154,7 @@ export const presets = {
       faults: ['jumpYears', 'jumpYears', 'jumpYears', 'jumpYears', 'passDays', 'passDays', 'cutPowerInWrite'],
     }),
   },
-  // Two admins and a member, besides the storage machines.
+  // `peersMin` allows for two admins, one member and two storage machines.
   rights: {
     ...{ peers: 6, steps: 40, peersMin: 5, bugs: rightsBugs },
     shapeOf: (random) => ({

@@ -1,22 +1,22 @@
-// The program of a simulated machine: a LocalPeer, and the steps of users that take more than one call. Checkers may also look at
-// its components. The few steps that bypass the operations say why.
+// The program of a simulated machine: a `LocalPeer`, plus helpers for user actions that take several calls. Checkers
+// may also inspect its components. The few helpers that bypass the public operations explain why.
 
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { pinPrefix } from '../../../content/pins/pin.ts'
+import type { Store } from '../../../content/store/open.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { levelIn } from '../../../network/rights/state.ts'
 import { assemble, type Components } from '../../../peer/node/assemble.ts'
 import { leaveCluster } from '../../../peer/node/membership.ts'
 import type { Online } from '../../../peer/node/online.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import { OffloadingWriter } from '../../../peer/operations/offloading.ts'
 import { type PinningDeps, pinContent, waitForCopies } from '../../../peer/operations/pins.ts'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
-import { pinPrefix } from '../../../content/pins/pin.ts'
-import { levelIn } from '../../../network/rights/state.ts'
-import type { Store } from '../../../content/store/open.ts'
 import type { MachinePorts, SimulatedPeer } from '../cluster.ts'
 import type { Leaving } from '../faults.ts'
 import type { Dag } from '../pins/content.ts'
@@ -27,7 +27,11 @@ import type { Bug } from './injected-bugs.ts'
 export type Peer = SimulatedPeer<PeerProgram>
 export type Level = ReturnType<typeof levelIn>
 
-/** How a machine uses a folder. `bare`: without a directory. `holder`: it never opens the folder. */
+/**
+ * How a machine uses a folder, which is unrelated to its role as a member. `whole`: all files are in a directory and in
+ * the store. `partial`: only the subdirectory `selected` is synced. `bare`: the folder is open without a directory.
+ * `holder`: it is never opened.
+ */
 export type Role = 'whole' | 'lean' | 'partial' | 'bare' | 'holder'
 
 export interface FolderSpec {
@@ -41,9 +45,9 @@ export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket
   copies?: number
   /** Larger content is divided into groups. */
   groupBytes?: number | undefined
-  /** Observes the ports of the pins. */
+  /** Wraps the dependencies of the pins component, to observe its calls. */
   watch?: Bug['pins']
-  /** In place of the simulator's, whose periods are short. */
+  /** Replaces the simulator's default settings, which have short periods. */
   settings?: LocalPeerOptions['settings'] | undefined
   bug?: Bug | undefined
   /** Called at each start, before the folders are opened. */
@@ -52,11 +56,11 @@ export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket
 
 /** The directory that a partial machine selects. */
 export const selected = 'd'
-/** A group holds at least the largest block. */
+/** The size limit of a group. It must fit the largest simulated block. */
 export const groupBytes = leafMostBytes
 /** A holder that is away for longer is replaced. */
 export const graceMs = 40_000
-/** Short enough to outlast skipped time. */
+/** The timeout of `call`. It is below `longTimerMs` in ../clock.ts, so that skipping time does not expire it. */
 const deadlineMs = 44_000
 
 export const programOf = ({ run }: Peer): PeerProgram => run!.program!
@@ -68,7 +72,7 @@ export async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 export class PeerProgram implements Leaving {
   readonly peer: LocalPeer
   readonly online: Online
-  /** As they are without an injected bug. */
+  /** The original components, not wrapped by an injected bug. */
   readonly components: Components
   readonly store: Store
   readonly #clock: Clock
@@ -147,7 +151,7 @@ export class PeerProgram implements Leaving {
 
   async open({ name, root }: FolderSpec, role: Role): Promise<void> {
     const local = { lean: role === 'lean', only: role === 'partial' ? [selected] : undefined }
-    // Operations open a folder without a directory only as a side effect of a write.
+    // `bare` bypasses the public operations, which open a folder without a directory only as a side effect of a write.
     await this.call<unknown>(({ folders }, options) =>
       role === 'bare'
         ? this.online.folders!.join({ ...options, name, path: undefined, mode: 'both' })
@@ -156,7 +160,7 @@ export class PeerProgram implements Leaving {
     this.#spoilFolders()
   }
 
-  /** The order keeps a machine from being whole in between. */
+  /** Changes the machine's role, in an order that never makes it `whole` in between. */
   async configure({ name }: FolderSpec, role: Role): Promise<void> {
     const { folders } = this.peer
     if (role === 'lean') await folders.set(name, { lean: true })
@@ -168,7 +172,7 @@ export class PeerProgram implements Leaving {
     await this.call(({ folders }, options) => folders.put(name, path, streamOf(bytes), options))
   }
 
-  /** Reads versions of files. Returns why one of them cannot be read. */
+  /** Reads versions of files. Returns the message of the first error, or undefined on success. */
   readAll({ name }: FolderSpec, files: readonly { path: string; cid: CID }[]): Promise<string | undefined> {
     return this.call(({ folders }, options) =>
       Promise.all(
@@ -177,20 +181,20 @@ export class PeerProgram implements Leaving {
     ).then(() => undefined, sentenceOf)
   }
 
-  /** `add` makes blocks of 256 KiB or more, so the small blocks of a simulation are stored first, and then pinned. */
+  /** Stores a DAG's blocks, and then pins it. The public `add` cannot make blocks as small as a simulation's. */
   async pin(
     { root, blocks, sizeBytes }: Dag,
-    wish: { copies: number; offload: boolean; expiresMs?: number },
+    request: { copies: number; offload: boolean; expiresMs?: number },
   ): Promise<void> {
     using lease = this.store.lease('add')
     await using writer = this.store.writer(lease)
     for (const block of blocks) await writer.put(block)
     await writer.flush()
-    if (wish.offload) await pinContent(this.#pinning, root, wish, { dagBytes: sizeBytes })
-    else await this.peer.pinAdd(`${root}`, wish)
+    if (request.offload) await pinContent(this.#pinning, root, request, { dagBytes: sizeBytes })
+    else await this.peer.pinAdd(`${root}`, request)
   }
 
-  /** As `add` stores small content: its blocks share the transaction of its root. */
+  /** Stores and pins small content as the public `add` does, in one transaction. */
   async add({ root, blocks, sizeBytes: dagBytes }: Dag, copies: number): Promise<void> {
     using lease = this.store.lease('add')
     await using writer = this.store.writer(lease)
@@ -216,17 +220,17 @@ export class PeerProgram implements Leaving {
     }
   }
 
-  /** The second half: drops this machine's copy once others have theirs. */
+  /** The second half of `add --offload`: releases this machine's copy once others have theirs. */
   async offload(root: CID, copies: number): Promise<void> {
     await this.call((_, options) => waitForCopies(this.#pinning, root, { copies, offload: true }, options))
   }
 
-  /** The operation would go on to found a new cluster, whereas a simulated machine may come back. */
+  /** Bypasses the public operation, which would also found a new cluster. A simulated machine may rejoin instead. */
   leave(): Promise<void> {
     return leaveCluster(this.components, this.#clock, {})
   }
 
-  /** The operation refuses a machine that seems alive, which is the harder case. */
+  /** Bypasses the public operation, which refuses a machine that seems alive. That harder case is simulated too. */
   forget(peer: PeerId): Promise<void> {
     return this.components.members.forget(peer)
   }

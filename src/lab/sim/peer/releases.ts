@@ -1,13 +1,14 @@
-// Compares every release of a root with the disks. Whatever its reason, it must not leave the only copy of a needed block without a
-// root. A release as `proven` or `ended` must also be true at the moment at which the root goes.
+// Checks every release of a root against the disks. No release may expose the only copy of a needed block to garbage
+// collection. If its reason is `proven` (other holders have proven their copies) or `ended` (the pin was removed), that
+// reason must also be true at the time of the release.
 import type { CID } from 'multiformats/cid'
+import { groupPrefix } from '../../../content/pins/group-keys.ts'
+import { readManifest } from '../../../content/pins/groups/manifest.ts'
 import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import type { Guard, Reason } from '../../../core/roots.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { State } from '../../../folders/map/types.ts'
 import { vaultPrefix } from '../../../peer/home/tables.ts'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
-import { readManifest } from '../../../content/pins/groups/manifest.ts'
 import { seconds } from '../history.ts'
 import type { Pinned } from '../pool/workload.ts'
 import { Dags } from './dags.ts'
@@ -29,7 +30,7 @@ const mayHaveEnded = ({ requests, removals }: Pinned): boolean =>
 export class ReleaseWatch {
   readonly #world: World
   readonly #dags: Dags
-  /** By machine and block, the last release of a root above a block that no other machine had. */
+  /** By machine and block key, the blocks that only this machine had, each with the last release that covered it. */
   readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
   /** By ID, the state of each plain folder as it was last seen on each machine. */
   readonly #states = new Map<string, Map<Peer, State>>()
@@ -41,7 +42,7 @@ export class ReleaseWatch {
     this.#dags = world.pool?.dags ?? Dags.onDisks(world.cluster.peers)
   }
 
-  /** For one run of a machine's program. */
+  /** Returns a store guard that observes the releases during one run of a machine's program. */
   guardOf(peer: Peer): Guard {
     const [{ judged, pool, cluster }, watched] = [this.#world, new Map<string, OnlyCopy>()]
     this.#onlyCopies.set(peer, watched)
@@ -54,17 +55,21 @@ export class ReleaseWatch {
       const dag =
         reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
       if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, and nobody has removed ${dag.name}`)
-      // It fails only if the manifest is lost.
+      // The check throws only if the manifest is lost.
       if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
       return undefined
     }
   }
 
-  /** Other roots may take over the blocks in the same transaction, so the result of a release is judged after the step. */
-  look(running: readonly Peer[]): void {
+  /**
+   * Checks that the releases so far have left every needed block under some root. This runs after each step, and not at
+   * the release, because other roots may take over the blocks in the same transaction.
+   */
+  observe(running: readonly Peer[]): void {
     for (const peer of running) this.#noteStates(peer)
     for (const peer of running) {
-      // During its transaction a new root is visible already, and the folder still has the old state. The next look judges it.
+      // Skip a peer in mid-transaction, whose new root is visible while the folder has the old state. The next call
+      // checks it.
       if (
         programOf(peer)
           .online.folders?.plain.all()
@@ -95,7 +100,10 @@ export class ReleaseWatch {
     }
   }
 
-  /** True if another machine has the block, also in a lean directory, or a fault has destroyed a copy: an audit may miss that. */
+  /**
+   * Whether a block is exempt from the check: another machine has it, possibly in a lean directory, or one of its
+   * copies has been lost, which an audit may have missed.
+   */
   #isExcused(peer: Peer, cid: CID): boolean {
     const { cluster, ledger, pool } = this.#world
     if (cluster.peers.some((one) => one !== peer && one.disk.blocks.holds(cid)) || ledger.count(cid) > 0) return true
@@ -103,7 +111,7 @@ export class ReleaseWatch {
     return machines.some(({ wasLean, added }) => wasLean && added.has(keyOfBlock(cid)))
   }
 
-  /** The keys of the blocks that a collection would keep. */
+  /** The keys of the blocks that garbage collection would keep. */
   #rootedOn(peer: Peer): string[] {
     const roots = [...(peer.run?.program?.store.pins.all() ?? [])]
     const below = (isPartial: boolean): CID[] =>
@@ -111,7 +119,7 @@ export class ReleaseWatch {
     return [...below(false), ...below(true).filter(({ code }) => code !== codecs.raw)].map(keyOfBlock)
   }
 
-  /** The keys of the blocks of pins that stand, and of the current files. Of concurrent states, only what all have counts. */
+  /** The keys of the blocks of live pins and current files. With concurrent states, only blocks common to all count. */
   #needed(): string[] {
     const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
     const current = this.#states.entries().flatMap(([id, byPeer]) => {
@@ -127,7 +135,7 @@ export class ReleaseWatch {
   async #checkProven(peer: Peer, name: string, { root, provers }: Proven, release: string): Promise<void> {
     const { cluster, ledger, judged, faults } = this.#world
     const proving = cluster.peers.filter((one) => provers.includes(one.peer))
-    // Readers store the blocks of a private folder under other names, so the catalogs of the provers are asked.
+    // Readers store the blocks of a private folder under other CIDs, so ask the provers' stores instead of the disks.
     if (name.startsWith(vaultPrefix)) {
       const { live } = await readManifest(programOf(peer).components.sealed.store, root)
       if (proving.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses))

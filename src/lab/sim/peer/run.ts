@@ -1,13 +1,13 @@
-// The simulator of the whole peer. Machines run the real assembly, and users call its operations while faults strike. Then all is
-// healed, the cluster must come to rest, and the checks compare what it says with its disks.
+// The whole-peer simulator. Machines run the production components, and users call their operations while faults are
+// injected. Then the faults end, the cluster must settle, and the checks compare its reports with its disks.
 import { type Random, seededRandom } from '../../../base/random.ts'
+import { custodyTimes } from '../../../content/pins/custody/limits.ts'
 import { limits } from '../../../core/limits.ts'
 import { times } from '../../../core/times.ts'
-import { custodyTimes } from '../../../content/pins/custody/limits.ts'
 import { ClaimsRun } from '../claims/run.ts'
 import type { MachinePorts } from '../cluster.ts'
 import { Faults } from '../faults.ts'
-import { type Finding, storyOf } from '../history.ts'
+import { type Finding, failureReportOf } from '../history.ts'
 import { Year } from '../household/year.ts'
 import { Judged } from '../judged.ts'
 import { pinCheckers } from '../pins/ending.ts'
@@ -17,7 +17,7 @@ import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from
 import { checks } from './checks.ts'
 import { faultTable } from './faults.ts'
 import { type BugName, bugNamed } from './injected-bugs.ts'
-import { Ledger } from './ledger.ts'
+import { CopyLedger } from './ledger.ts'
 import { type Preset, type PresetName, presets } from './presets.ts'
 import { type Peer, PeerProgram, programOf } from './program.ts'
 import { ReleaseWatch } from './releases.ts'
@@ -32,15 +32,18 @@ const wholePinBytes = 10_000_000
 const callLimitMs = 600_000
 /** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
 const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
-/** Shorter than the absence after which a member distrusts its records, so only the writer that is cut off is absent. */
+/**
+ * One skip during a year of absence. It is shorter than the absence after which a member distrusts its records, so only
+ * the partitioned writer reaches that limit.
+ */
 const monthMs = 27 * dayMs
-/** A machine at rest causes fewer than a tenth of this. */
+/** A higher event rate per machine indicates a busy loop. An idle machine stays below a tenth of it. */
 const eventsPerSecondMax = 200
 const atRest = 'the cluster comes to rest'
 
 type PeerOptions = RunOptions & { bug?: BugName | undefined }
 
-/** A seed of `peer` also draws a household and tests its claims. That destroys machines, so it gets a cluster of its own. */
+/** Runs one seed. The `peer` preset then also runs `claims`, which destroys machines and so gets its own cluster. */
 export async function runSeed(preset: PresetName, options: PeerOptions): Promise<PeerResult> {
   const first = await runPeers(preset, options)
   if (preset !== 'peer' || first.findings.length > 0) return first
@@ -76,7 +79,7 @@ export async function runPeers(preset: PresetName, { bug, peers, ...options }: P
   return { ...result, judged, findings, moved: model.pins.moved }
 }
 
-/** Only the pool's checks allow for members without room. */
+/** Picks a machine's capacity. Only the checks of the pool workload tolerate members without space. */
 function capacityOf({ pool, rights, isTight }: Shape, random: Random): number {
   if (pool && !rights && random.unit() < 0.05) return 0
   return isTight && random.unit() < 0.85 ? Math.round(tightBytes * (0.4 + 1.2 * random.unit())) : 100e9
@@ -99,7 +102,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const more = shape.faults.map((name) => (peer: Peer) => faultTable[name](this.#world, peer))
     this.faults = new Faults({ ...deps, random: fork(random), clients: this.clients }, { ...shape, more })
     const storage: World['storage'] = new Map()
-    const ledger = new Ledger({ cluster, storage, faults: this.faults })
+    const ledger = new CopyLedger({ cluster, storage, faults: this.faults })
     this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
     this.#releases = new ReleaseWatch(this.#world)
   }
@@ -155,11 +158,11 @@ class PeerModel extends Model<PeerProgram, Operation> {
     }
   }
 
-  look(): void {
+  observe(): void {
     this.#world.ledger.update()
-    for (const workload of this.clients.workloads) workload.look?.(this.members())
-    this.pins?.look(this.members())
-    this.#releases.look(this.members())
+    for (const workload of this.clients.workloads) workload.observe?.(this.members())
+    this.pins?.observe(this.members())
+    this.#releases.observe(this.members())
   }
 
   override async work(steps: number): Promise<void> {
@@ -168,7 +171,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     if (household) return await new Year(this.#world, household).live(steps)
     if (versions) {
       await super.work(steps)
-      while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.look())
+      while (versions.isBusy) await this.cluster.time.run(shape.stepMs).then(() => this.observe())
       return
     }
     if (!pool || !shape.pool?.hasLongAbsence) return await super.work(steps)
@@ -185,7 +188,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
       for (let month = 0; month < months; month++) {
         if (this.members().includes(writer) && this.random.unit() < 0.6) pool.edit(writer)
         await super.work(Math.floor((third * (month + 1)) / months) - Math.floor((third * month) / months))
-        // The others need a while to notice that it is gone.
+        // The other members need time to detect the writer's absence.
         await time.run(month === 0 ? round.runMs : 1_500)
         this.cluster.skip(monthMs)
       }
@@ -202,19 +205,20 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const { history, ledger, pool, shape } = this.#world
     this.clients.isWorking = false
     if (shape.claims) return this.judged.findings
-    // Skipped time would end the calls that are under way.
+    // Let pending calls finish first, since skipping time would make them time out.
     await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
     await this.#check('healed', this.judged)
     if (this.judged.findings.length > 0) return this.judged.findings
     await this.cluster.time.run(callLimitMs, () => this.faults.areAllUp)
-    this.look()
+    this.observe()
     await this.#check('running', this.judged)
     if (this.judged.findings.length > 0) return this.judged.findings
     let ending = new Judged()
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
-      // Groups of an interrupted add or a lost writer are given up after days. Versions expire too, so most runs end earlier,
-      // and with roles what has expired stays in custody for another period.
+      // Some rounds skip days, after which the groups of an interrupted add or a lost writer are released. They come
+      // late, so that most runs end before versions expire. With roles, expired content stays in custody for one more
+      // period.
       const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
       restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
       const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
@@ -231,7 +235,10 @@ class PeerModel extends Model<PeerProgram, Operation> {
     return [...this.judged.findings, ...ending.findings, ...unfinished, ...changing]
   }
 
-  /** Holders disregard the retention period of an admin that has lost its role, and keep what has expired for their default period. */
+  /**
+   * Extra time to skip if the founder is no longer an admin. Holders then ignore its retention period, and keep expired
+   * content for their default period.
+   */
   #defaultCustodyMs(): number {
     const founder = this.cluster.peers[0]!.peer
     const isDemoted = this.members().some((peer) => programOf(peer).components.ledger.roleOf(founder) !== 'admin')
@@ -246,7 +253,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     return judged
   }
 
-  /** Verifies, skips time, runs and collects. Returns what has changed meanwhile, or has been too busy. */
+  /** Scrubs, skips time, runs and collects garbage. Returns a message for each state change or busy loop observed. */
   async #round(skipMs: number): Promise<string[]> {
     const { time, peers } = this.cluster
     const before = new Map(this.members().map((peer) => [peer, this.#stateOf(peer)]))
@@ -254,7 +261,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     if (!shape.pins?.isUnread || ledger.isAllNoticeable)
       await this.onAll((peer, program) => ledger.scrub(peer, program), round.runMs)
     this.cluster.skip(skipMs)
-    this.look()
+    this.observe()
     const { fired } = time
     await time.run(round.runMs)
     const rate = Math.round((time.fired - fired) / (round.runMs / 1000) / peers.length)
@@ -266,7 +273,10 @@ class PeerModel extends Model<PeerProgram, Operation> {
     return rate > eventsPerSecondMax ? [...changes, `a worker spins: ${rate} events per second and machine`] : changes
   }
 
-  /** What must not change at rest. A full member that is asked again fetches manifests and nodes to size them, so only leaves count. */
+  /**
+   * The state that must not change once the cluster has settled. Of the blocks, only leaves count: a full member
+   * fetches manifests and inner nodes to compute their size whenever it is asked to hold them.
+   */
   #stateOf(peer: Peer): Set<string> {
     const { components, online, recordVersions } = programOf(peer)
     const dags = this.#world.pool?.dags
@@ -276,7 +286,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 }
 
-export function peerStoryOf({ findings, history }: PeerResult): string[] {
+export function peerStoryOf({ findings, history }: Pick<PeerResult, 'findings' | 'history'>): string[] {
   const lines = history.operations.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) }))
-  return storyOf(findings, history.events, lines)
+  return failureReportOf(findings, history.events, lines)
 }

@@ -1,5 +1,5 @@
 // Admits storage machines to a simulated cluster, which turns roles on.
-// It does what redeeming a ticket does, without the door through which that goes.
+// The effect is that of redeeming a ticket, without connecting to the admin's door.
 import { keysOf, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { type Peer, programOf } from './program.ts'
 import type { Stage } from './stage.ts'

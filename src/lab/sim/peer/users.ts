@@ -1,43 +1,43 @@
-// The users of a simulated cluster. Each step goes to one workload, and each operation is one line in the history.
-// A failure is recorded, and never thrown.
+// The users of a simulated cluster. Each step advances one randomly chosen workload, and each operation adds one line
+// to the history. Failures are recorded, and never thrown.
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Components } from '../../../peer/node/assemble.ts'
 import { Clients } from '../clients.ts'
 import type { Cluster } from '../cluster.ts'
-import { History, type OperationBase, spanOf } from '../history.ts'
+import { type OperationBase, RunHistory, spanOf } from '../history.ts'
 import { pick } from '../random.ts'
-import type { Machines } from './machines.ts'
+import type { FolderMachines } from './machines.ts'
 import type { Peer, PeerProgram } from './program.ts'
 
 export interface Operation extends OperationBase {
   readonly what: string
 }
 
-/** One kind of use, with what its checks need to know about it. */
+/** One kind of user activity, with the state that its checks need. */
 export interface Workload {
-  /** Of its folder, if that has directories. */
-  readonly machines?: Machines
+  /** The machines' roles and disks, if the workload syncs a folder with directories. */
+  readonly machines?: FolderMachines
   /** Runs before the first operation and the first fault. */
   prepare?(first: Peer): Promise<void>
   /** Begins one operation. `awake` is empty if no machine can be asked now. */
   step(awake: readonly Peer[]): void
-  /** One change of its folder on this machine. */
+  /** Makes one change to the workload's folder on this machine. */
   edit?(peer: Peer): void
   /** Called after every step, with the members that run. */
-  look?(members: readonly Peer[]): void
+  observe?(members: readonly Peer[]): void
   /** Called at each start of a machine. */
   started?(peer: Peer, components: Components): void
 }
 
-export class PeerHistory extends History<Operation> {
+export class PeerHistory extends RunHistory<Operation> {
   begin(peer: string, what: string): Operation {
     const operation = { ...this.begun(), peer, what }
     this.operations.push(operation)
     return operation
   }
 
-  /** The first outcome counts: a call may return after its client has given up. */
+  /** Records an outcome. Only the first counts, since a call may return after its client has given up. */
   end(operation: Operation, error?: string): void {
     if (operation.outcome !== 'pending') return
     Object.assign(operation, { endMs: this.nowMs, outcome: error === undefined ? 'done' : 'unknown', error })
@@ -51,7 +51,7 @@ export function lineOf(operation: Operation): string {
 
 export class Users extends Clients<PeerProgram, Operation> {
   readonly workloads: Workload[] = []
-  /** From the first step until all is healed. */
+  /** True from the first step until the faults end. */
   isWorking = false
   readonly #history: PeerHistory
   readonly #random: Random
@@ -67,7 +67,7 @@ export class Users extends Clients<PeerProgram, Operation> {
     pick(this.#random, this.workloads).step(this.awake())
   }
 
-  /** True if the operation was acknowledged. */
+  /** Runs an operation and records it in the history. Returns true if it was acknowledged. */
   async run(peer: Peer, what: string, work: (program: PeerProgram) => Promise<unknown>): Promise<boolean> {
     const program = peer.run?.program
     if (!program) return false
@@ -84,7 +84,7 @@ export class Users extends Clients<PeerProgram, Operation> {
     return operation.outcome === 'done'
   }
 
-  /** The same for one call under a deadline. */
+  /** Like `run`, for one call with a deadline. */
   call(peer: Peer, what: string, work: Parameters<PeerProgram['call']>[0]): Promise<boolean> {
     return this.run(peer, what, (program) => program.call(work))
   }

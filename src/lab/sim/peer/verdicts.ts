@@ -1,6 +1,6 @@
-// Compares the verdict of `status` with the disks of a cluster at rest. It may say "safe" only if the current files of its
-// folders and all pins survive the loss of any one machine, or have the one copy that was asked for. It must say so if nothing lacks
-// a copy, or one in a second zone. The ending of rights does the same for its private folder.
+// Compares the verdict of `status` with the disks of a settled cluster. It may be "safe" only if all current files and
+// pins would survive the loss of any one machine, or have the single copy that was requested. It must be "safe" if all
+// content has its copies, including one in a second zone. ../rights/ending.ts checks its private folder likewise.
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
@@ -16,7 +16,7 @@ import type { World } from './world.ts'
 interface Content {
   name: string
   wanted: number
-  /** Copies of the least-replicated block: of its current files, and with its history. */
+  /** Copies of the least-replicated block. `current` covers the current files, and `all` also earlier versions. */
   current: number
   all: number
   /** Some block is in one zone only, although the cluster has another. */
@@ -51,7 +51,7 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   await Promise.all(ledger.members().map(check))
 }
 
-/** The private folder of the history workload, of which only a loss is judged: no reader has a file. */
+/** Counts the copies of the history workload's private folder. A file counts as replicated if any reader has it. */
 async function privateContentOf({ versions, ledger }: World, peer: Peer): Promise<Content[]> {
   const folder = versions?.machines.folder.isPrivate ? versions.folderAt(peer) : undefined
   if (!versions || !folder) return []
@@ -66,7 +66,10 @@ async function privateContentOf({ versions, ledger }: World, peer: Peer): Promis
   return [{ ...content, current, all }]
 }
 
-/** A folder that was made private. Its blocks count under any name, but not on a lean machine, where they only pass through. */
+/**
+ * Counts the copies of a folder that was made private, whether encrypted or not. Lean machines are left out, since they
+ * store blocks only temporarily.
+ */
 async function convertedContentOf({ conversion, ledger }: World, peer: Peer): Promise<Content[]> {
   const folder = conversion && programOf(peer).folderOf(converted)
   if (!conversion || !folder?.isPrivate || !folder.state.cid) return []
@@ -110,7 +113,7 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
     name,
     wanted,
     current: copiesOf([root]),
-    // What an unfinished offload has left behind is never audited, so status does not count it.
+    // A copy left by an unfinished offload is never audited, so status does not count it.
     all: Math.min(copiesOf([root]), ledger.members().filter((one) => !offloaders.has(one.name)).length),
     isInOneZone: isInOneZone(root, wanted),
   }))

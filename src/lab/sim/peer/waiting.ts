@@ -1,19 +1,19 @@
-// Calls `wait` on every machine right after the last edits, and checks each at the moment at which its call returns: its user's
-// files are shared, its directories have the state that it names, and the copies that it counts are on the disks.
+// Calls `wait` on every machine right after the last edits. When the call returns, the user's files must be shared, the
+// directories must match the reported state, and the reported copies must exist on the disks.
 import type { Settled } from '../../../api/wait.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import type { UnsettledError } from '../../../peer/home/errors.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { pick } from '../random.ts'
-import type { Machines } from './machines.ts'
+import type { FolderMachines } from './machines.ts'
 import { type Peer, programOf } from './program.ts'
 import type { World } from './world.ts'
 
 const checker = 'wait returns only when the work is done'
 const timeoutMs = 60_000
 
-/** In a cluster that has all its copies, only files that the user must deal with may keep `wait` from returning. */
+/** Checks that `wait` succeeds in a cluster that has all its copies, unless files or revoked access need the user. */
 export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
   const failure = await programOf(peer)
     .peer.wait({ timeoutMs })
@@ -22,11 +22,12 @@ export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged
       (error: UnsettledError) => error,
     )
   const kinds = failure?.reasons?.map(({ kind }) => kind)
-  // Its user may have written a file before the selection left it out.
+  // On a partial machine, the user may have written a file before the selection excluded it.
   const isPartial = programOf(peer)
     .online.folders!.all()
     .some(({ options }) => options.only)
-  // A machine that has lost its home opens the folder over its files, and holds those that the folder has replaced or deleted.
+  // A machine that lost its home directory reopens the folder over its existing files. Those that the folder has
+  // replaced or deleted meanwhile are held for the user to decide.
   const holds = programOf(peer)
     .online.folders!.all()
     .flatMap(({ disk }) => disk.status().held?.reasons ?? [])
@@ -46,7 +47,7 @@ export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged
 }
 
 export async function checkWait(world: World, judged: Judged): Promise<void> {
-  // One that leaves may be switched off during its call.
+  // Skip leaving members, which may be switched off during the call.
   const staying = world.cluster
     .running()
     .filter((peer) => !world.faults.gone.has(peer) && !world.faults.leaving.has(peer))
@@ -56,7 +57,7 @@ export async function checkWait(world: World, judged: Judged): Promise<void> {
 }
 
 async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): Promise<void> {
-  // It may be blocked by lost content or full members.
+  // `wait` may fail legitimately, because of lost content or full members.
   const waiting = programOf(peer)
     .peer.wait({ timeoutMs })
     .catch(() => undefined)
@@ -76,13 +77,13 @@ async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): 
   await Promise.all([claiming, ...checking])
 }
 
-async function checkDirectory(peer: Peer, machines: Machines, settled: Settled, judged: Judged): Promise<void> {
+async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Settled, judged: Judged): Promise<void> {
   const folder = programOf(peer).folderOf(machines.folder)
   const named = settled.folders.find(({ name }) => name === machines.folder.name)
   if (!named || folder?.options.path === undefined || folder.options.only || folder.access !== 'write') return
   const [{ disk }, { top }] = [machines.get(peer.name), folder.state.state]
   const unshared = disk.unreported
-  // Another machine's change may have arrived since this folder was done.
+  // Compare only if the state is still the reported one: another machine's change may have arrived since.
   const differences = named.cid === `${top?.picture}` ? await differencesOf(folder, disk) : []
   for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top }))
     unshared.delete(`${cid}`)

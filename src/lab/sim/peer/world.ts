@@ -1,4 +1,4 @@
-// The workloads of one run. Its shape says which of them there are.
+// Creates the workloads of one run. The run's `Shape` determines which ones are enabled.
 import { BucketWorkload } from '../buckets/workload.ts'
 import { ClaimsWorkload } from '../claims/workload.ts'
 import { ConversionWorkload } from '../conversion/workload.ts'

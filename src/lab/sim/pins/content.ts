@@ -1,18 +1,18 @@
-// Content for a simulation: small DAGs of a root and some leaves, made from a seed. Some leaves are in several of them, as
-// parts of files are. Their bytes are noise; nobody reads them but to compare.
+// Generates content from a seed: small DAGs with one root and a few leaves. Some leaves occur in several DAGs, as
+// chunks of real files do. Their bytes are random, and are only ever compared.
 import type { CID } from 'multiformats/cid'
 import { bytesField } from '../../../base/protobuf.ts'
 import type { Random } from '../../../base/random.ts'
-import { Block, codecs } from '../../../core/block.ts'
 import { unixfsV1 } from '../../../content/files/unixfs/profiles.ts'
 import { fileBlock, partOf } from '../../../content/files/unixfs/unixfs.ts'
+import { Block, codecs } from '../../../core/block.ts'
 import { pick } from '../random.ts'
 
 export interface Dag {
   /** Its name in a history. */
   name: string
   root: CID
-  /** Each once, the root last. */
+  /** Without duplicates, and with the root last. */
   blocks: readonly Block[]
   sizeBytes: number
 }
@@ -21,12 +21,12 @@ const usualLeavesMost = 8
 const leafLeastBytes = 100
 export const leafMostBytes = 40_000
 const sharedShare = 0.15
-/** Contents that are another one with one leaf changed, as a folder is of which one file was edited. */
+/** The fraction of DAGs that equal an earlier one except for one leaf, like a folder after one edit. */
 const versionShare = 0.3
-/** Leaves that a new DAG may share. */
+/** The number of recent leaves that a new DAG may reuse. */
 const sharedMost = 30
 
-/** What a UnixFS node says of itself when it says nothing: a file. */
+/** The minimal UnixFS data field, which only gives the type as "file". */
 const fileData = Uint8Array.of(8, 2)
 
 export class ContentMaker {
@@ -41,11 +41,11 @@ export class ContentMaker {
     this.#noise = random.bytes(leafMostBytes)
   }
 
-  /** `isFile`: the root also has the sizes of its leaves, without which operations refuse it. */
+  /** Creates a DAG. With `isFile`, its root lists the sizes of its leaves, which the peer's operations require. */
   make({ leavesMost = usualLeavesMost, isFile = false } = {}): Dag {
     const isVersion = this.#contents.length > 0 && this.#random.unit() < versionShare
     const before = isVersion ? pick(this.#random, this.#contents).slice(1) : this.#someLeaves(leavesMost)
-    // One leaf is new, or two of them might be the same content under two names.
+    // Always include a new leaf, so that no two DAGs are identical.
     const leaves = new Map([this.#newLeaf(), ...before].map((leaf) => [leaf.cid.toString(), leaf]))
     const blocks = [...leaves.values()]
     this.#contents.push(blocks)
@@ -56,7 +56,7 @@ export class ContentMaker {
     return { name: `d${++this.#made}`, root: root.cid, blocks: all, sizeBytes }
   }
 
-  /** A record of one block. */
+  /** A DAG of one small block. */
   small(): Dag {
     const block = Block.of(codecs.raw, this.#random.bytes(leafLeastBytes))
     return { name: `d${++this.#made}`, root: block.cid, blocks: [block], sizeBytes: leafLeastBytes }
@@ -72,7 +72,7 @@ export class ContentMaker {
   }
 
   #newLeaf(): Block {
-    // Small and large ones alike: a store keeps them in different places.
+    // Log-uniform sizes cover both small and large blocks, which a store keeps in different places.
     const sizeBytes = Math.round(leafLeastBytes * (leafMostBytes / leafLeastBytes) ** this.#random.unit())
     const bytes = this.#noise.slice(0, sizeBytes)
     bytes.set(this.#random.bytes(16))

@@ -1,21 +1,22 @@
-// Judges the whole pins of a cluster at rest, beyond what the ending of the pool does: their records against what users asked for,
-// and against the roots and blocks on the disks.
-import { keyOfBlock } from '../../../core/block.ts'
+// Checks ungrouped pins in a settled cluster, in addition to ../pool/ending.ts. Compares their records with the users'
+// requests, and with the roots and blocks on the disks.
+
 import { copiesOf, isWanted, offloadersOf, type Pin } from '../../../content/pins/pin.ts'
+import { keyOfBlock } from '../../../core/block.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import type { Pinned, PoolWorkload } from '../pool/workload.ts'
 import { pinsKnownTo } from './watch.ts'
 
-/** By the pool's name for a check, the name that `sim pins` reports. */
+/** Maps the names of the pool workload's checks to the names that `sim pins` reports. */
 export const pinCheckers: Record<string, string> = {
   'claimed copies exist': 'a copy that is told of is there',
   'what was safe survives fewer faults than it had copies': 'nothing pinned is lost',
   'removed content leaves all stores': 'unpinned frees its room',
 }
 
-const has = ({ disk }: Peer, { blocks }: Pinned): boolean => blocks.every(({ cid }) => disk.blocks.holds(cid))
+const hasAllBlocks = ({ disk }: Peer, { blocks }: Pinned): boolean => blocks.every(({ cid }) => disk.blocks.holds(cid))
 const namesOf = (peers: readonly Peer[]): string => peers.map(({ name }) => name).join(' ') || 'nobody'
 
 export async function checkPins(world: World, { pinned }: PoolWorkload, judged: Judged): Promise<void> {
@@ -41,7 +42,7 @@ export async function checkPins(world: World, { pinned }: PoolWorkload, judged: 
     if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lost.length === 0 })
   }
   for (const peer of members) {
-    // What is left of a lost pin takes space too.
+    // Skip this check if a pin is lost, since its remaining blocks also take space.
     if (lost.length > 0 || programOf(peer).isLeaving) continue
     const blocks = [...live].flatMap(([dag, pin]) => (pin.holders.includes(peer.peer) ? dag.blocks : []))
     const sizes = new Map(blocks.map(({ cid, bytes }) => [keyOfBlock(cid), bytes.byteLength]))
@@ -60,7 +61,10 @@ function usedBytesOf(peer: Peer): number {
   return heldBytes + reservedBytes
 }
 
-/** An acknowledged request stays until it is removed, and an informed removal ends every request before it. */
+/**
+ * Checks that an acknowledged pin request lasts until it is removed, and that a removal ends all earlier requests if
+ * every member knew them (`isInformed`).
+ */
 function checkRequests(
   { faults }: World,
   { name, requests, removals }: Pinned,
@@ -83,7 +87,10 @@ function checkRequests(
     judged.check('unpinned stays unpinned', wanted === 0, `${name} has ended, and the records want ${wanted} copies`)
 }
 
-/** `mayCount`: the free space is known, since no member is trying to fetch a lost pin. */
+/**
+ * Checks a pin's holders, their zones and its status. `mayCount`: the free space is known, since no member is trying to
+ * fetch a lost pin.
+ */
 async function checkPlacement(
   members: readonly Peer[],
   dag: Pinned,
@@ -101,7 +108,7 @@ async function checkPlacement(
     holders.filter((holder) => holder.machine.zone === machine.zone).length
   const crowded = Math.max(0, ...holders.map(inZoneOf))
   const faults = {
-    'is not complete there': holders.some((peer) => !has(peer, dag) || !peer.disk.blocks.isPinned(dag.root)),
+    'is not complete there': holders.some((peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root)),
     'has too many copies': holders.length > copiesOf(pin),
     'has too few copies': able.length > 0 && holders.length < copiesOf(pin),
     'could be in more zones': able.some((peer) => inZoneOf(peer) + 1 < crowded),
@@ -119,7 +126,7 @@ async function checkPlacement(
   const shown = members.filter(({ peer }) =>
     info?.places.some((place) => place.peerId === peer && place.state === 'held'),
   )
-  const real = members.filter((peer) => pin.holders.includes(peer.peer) && has(peer, dag))
+  const real = members.filter((peer) => pin.holders.includes(peer.peer) && hasAllBlocks(peer, dag))
   const isConsistent =
     info?.held === shown.length &&
     info.held >= copiesOf(pin) === (info.state === 'held') &&

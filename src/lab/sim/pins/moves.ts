@@ -1,4 +1,4 @@
-// How many bytes had to be fetched for the pins of a run, and whether what was fetched is close to that. Pure.
+// Computes how many bytes the pins of a run needed to transfer, and checks that the actual traffic is close to that.
 import type { Judged } from '../judged.ts'
 
 export interface Moved {
@@ -6,7 +6,7 @@ export interface Moved {
   needed: number
 }
 
-/** A member that a pin's record has listed at some time. What happens to any other member is no reason to move that pin. */
+/** A member that a pin's record has listed at some time. Only changes to such members justify moving the pin. */
 export interface PastHolder {
   hasAdded: boolean
   isNewcomer: boolean
@@ -17,18 +17,21 @@ export interface PastHolder {
 
 export interface PinMoves {
   sizeBytes: number
-  /** The most that any request asked for. */
+  /** The highest number of copies in any pin request. */
   copies: number
   /** In the order in which they were first listed. */
   holders: readonly PastHolder[]
-  /** How often a member has come to have all its blocks without adding it. */
+  /** How often a member has obtained all of the pin's blocks by replication. */
   gains: number
 }
 
-/** Bytes that may be fetched for each that has to be, and what a few interrupted transfers cost. */
+/** The allowed ratio of fetched to needed bytes, and a fixed allowance for a few interrupted transfers. */
 const [factor, slackBytes] = [1.5, 200_000]
 
-/** Once for each copy that was not added in place, and for each loss, absence or arrival of a holder; no more often than it arrived. */
+/**
+ * Counts one transfer for each initial copy whose holder did not add the content itself, and one for each loss, absence
+ * or join of a holder. The total is capped at the number of transfers that completed.
+ */
 export function neededBytesOf({ sizeBytes, copies, holders, gains }: PinMoves): number {
   const placed = copies - holders.slice(0, copies).filter(({ hasAdded }) => hasAdded).length
   const changes = holders.reduce((sum, one) => sum + one.losses + one.absences + Number(one.isNewcomer), 0)

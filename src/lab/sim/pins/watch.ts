@@ -1,8 +1,9 @@
-// Watches the coordinators and holders of the `pins` preset after every step: who is cut off and whom they record as holders, what
-// each member has promised, and how many bytes were fetched for each that had to be.
+// Observes the `pins` preset after every step. Checks that partitioned coordinators record no new holders and that no
+// member reserves more than its capacity, and counts fetched and needed bytes.
+
+import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import type { FetchSession } from '../../../core/ports.ts'
 import type { Ports } from '../../../peer/node/assemble.ts'
-import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { graceMs, type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
 import type { Pinned, PoolWorkload } from '../pool/workload.ts'
@@ -12,12 +13,12 @@ import { type Moved, neededBytesOf } from './moves.ts'
 interface Minority {
   /** From this time on they must know that they are cut off. */
   knownAtMs: number
-  /** As `holder of CID`. */
+  /** The holders in their records, as `holder of CID`. */
   recorded: Set<string>
 }
 
 const isolation = 'an isolated peer names no new holders'
-/** A member that has just started or woken distrusts its own measurements, and takes longer. */
+/** Time to detect a partition. A member that has just started or woken distrusts its measurements, and needs longer. */
 const [noticeMs, noticeAfterStartMs] = [20_000, 60_000]
 
 /** By CID, the pins whose records a member owns. */
@@ -31,16 +32,16 @@ export class PinsWatch {
   readonly #stage: Stage
   readonly #pool: PoolWorkload
   readonly #sessions: FetchSession[] = []
-  /** By pin, who has all its blocks now, and how often a member that did not add it has come to have them. */
+  /** By pin, the members that have all its blocks now, and how often a member has obtained them by replication. */
   readonly #copies = new Map<Pinned, { complete: Set<Peer>; gains: number }>()
   readonly #awaySinceMs = new Map<Peer, number>()
   #upSinceMs = new Map<PeerProgram, number>()
   #minorities = new Map<string, Minority>()
   /** By CID, every member that a record has listed as a holder. */
   readonly #listed = new Map<string, Set<string>>()
-  /** A member is in it once for each absence beyond the grace time. */
+  /** Lists a member once for each absence longer than the grace period. */
   readonly #absences: Peer[] = []
-  /** As `member block`, what was on the disks at the last look; and the size of all that has arrived there without an add. */
+  /** The blocks on the disks after the previous step, as `member block`, and the total bytes replicated so far. */
   #stored = new Set<string>()
   #arrivedBytes = 0
   #founders: Peer[] | undefined
@@ -51,7 +52,7 @@ export class PinsWatch {
     stage.judged.add(isolation, 0)
   }
 
-  /** Notes the fetches of a member. A session without a lease only looks at blocks, as an audit does. */
+  /** Records a member's fetch sessions. Those without a lease, such as audits, store nothing and are ignored. */
   readonly spoil: NonNullable<Ports['spoil']> = (real) => {
     const session: typeof real.fetcher.session = (root, lease, options) => {
       const opened = real.fetcher.session(root, lease, options)
@@ -61,7 +62,7 @@ export class PinsWatch {
     return { ...real, fetcher: { session } }
   }
 
-  look(running: readonly Peer[]): void {
+  observe(running: readonly Peer[]): void {
     const { judged, ledger } = this.#stage
     this.#founders ??= ledger.members()
     for (const peer of running) {
@@ -80,7 +81,7 @@ export class PinsWatch {
       this.#copies.set(dag, { complete, gains: gains + gained.length })
     }
     this.#countArrivals()
-    this.#lookAtSides(running.filter(({ run }) => !run!.clock.asleep))
+    this.#checkPartitions(running.filter(({ run }) => !run!.clock.asleep))
   }
 
   get moved(): Moved {
@@ -125,13 +126,13 @@ export class PinsWatch {
     for (const sizeBytes of arrived.values()) this.#arrivedBytes += sizeBytes
   }
 
-  #lookAtSides(awake: Peer[]): void {
+  #checkPartitions(awake: Peer[]): void {
     const [{ cluster, ledger, judged }, before] = [this.#stage, this.#minorities]
     const [{ nowMs }, sides, members] = [cluster.time, sidesOf(this.#stage, awake), ledger.members()]
     const majority = sides.find(({ length }) => 2 * length > members.length) ?? []
     for (const peer of members) {
       const sinceMs = this.#awaySinceMs.get(peer) ?? nowMs
-      // A little early, since the others count from when they last heard of it.
+      // Count the absence a little early, since the other members measure from their last contact with the peer.
       const isReplaced = nowMs - sinceMs >= graceMs - 5_000
       if (isReplaced) this.#absences.push(peer)
       if (majority.includes(peer)) this.#awaySinceMs.delete(peer)
@@ -154,7 +155,7 @@ export class PinsWatch {
   }
 }
 
-/** Peers that reach one another, in either direction and over any number of others. */
+/** Groups peers into connected components. A link counts if it works in either direction. */
 function sidesOf({ cluster: { fabric } }: Stage, peers: Peer[]): Peer[][] {
   const left = new Set(peers)
   return peers.flatMap((first) => {

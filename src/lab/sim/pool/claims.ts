@@ -1,5 +1,6 @@
-// Asks for the status of the folder or of a pin and compares the copies that it claims with the disks. A claim that holds
-// becomes a promise: its blocks may disappear only if faults destroy that many copies.
+// Requests the status of the folder or of a pin, and compares the number of copies that it reports (here, a "claim")
+// with the disks. A correct claim is recorded as a guarantee: its blocks may disappear only if that many copies are
+// lost.
 
 import type { CID } from 'multiformats/cid'
 import type { PinInfo, Replication } from '../../../api/pins.ts'
@@ -15,10 +16,10 @@ import type { Dag } from '../pins/content.ts'
 
 type ClaimsDeps = Stage & { dags: Dags }
 
-/** What an answer says about the copies of the folder. */
+/** The replication of the folder, as a status reports it. */
 type Said = { state: string; copies: number; wanted: number; lost?: { versions: number } | undefined }
 
-/** A block may be gone once the ledger counts `losses` for it. */
+/** The guarantee for a block: it may be lost only after `losses` of its copies have been lost in the run. */
 export interface Promised {
   losses: number
   claim: string
@@ -42,7 +43,7 @@ export class Claims {
   /** The states of the folder that had proven copies, by CID. */
   readonly states = new Map<string, CID>()
   readonly #deps: ClaimsDeps
-  /** By the pin, write or state that needs them, then by block. */
+  /** Guarantees by owner (the pin, write or state that needs the blocks), then by block. */
   readonly #promises = new Map<string, Map<string, Promised>>()
 
   constructor(deps: ClaimsDeps) {
@@ -54,7 +55,7 @@ export class Claims {
     return this.#promises.get(owner)?.get(keyOfBlock(cid))
   }
 
-  /** The trash gives way to other content, so nothing is promised for a pin that was removed. */
+  /** Drops the guarantees for a removed pin, since the trash may be evicted to make space. */
   withdraw({ name }: Dag): void {
     this.#promises.delete(name)
   }
@@ -66,7 +67,7 @@ export class Claims {
     const info = await asking.catch((error: unknown) =>
       codeOf(error) === 'NOT_PINNED' ? undefined : Promise.reject(error),
     )
-    // Without a size it is no pin of the cluster.
+    // A status without a size does not describe a cluster pin.
     if (!info?.held || info.size === null) return info?.size === null ? undefined : info
     const sentence = `${peer.name} claims ${info.held} copies of ${name} at ${seconds(this.#deps.history.nowMs)}`
     const claim = { sentence, copies: info.held, wanted: info.copies, before }
@@ -82,7 +83,7 @@ export class Claims {
     })
   }
 
-  /** A good verdict claims two copies. */
+  /** Checks the verdict of `status`. "Safe" counts as a claim of two copies. */
   ofVerdict(peer: Peer, folder: OpenFolder): Promise<void> {
     const program = programOf(peer)
     return this.ofCurrent(peer, folder, async () => {
@@ -93,7 +94,7 @@ export class Claims {
     })
   }
 
-  /** For an answer that does not say how many earlier versions are lost, and so is only about the current files. */
+  /** Checks a claim about the current files only, for responses that do not report lost versions. */
   async ofCurrent(peer: Peer, folder: OpenFolder, ask: () => Promise<{ said: string; copies: number }>): Promise<void> {
     const about = { wanted: programOf(peer).peer.settings.copies, lost: { versions: Number.POSITIVE_INFINITY } }
     await this.#of(peer, folder, () => ask().then(({ said, copies }) => ({ ...about, state: said, copies })))
@@ -122,19 +123,20 @@ export class Claims {
       return status
     this.states.set(first.toString(), first)
     this.#promise(first.toString(), [first], claim)
-    // A file that lacked its copies shows that the answer was about a later state, which has replaced it.
+    // If a file lacks the claimed copies, the answer was about a later state without that file. It gets no guarantee.
     const files = candidates[0]!.files.filter(({ cid }) => this.#counted(cid, claim).size >= copies)
     for (const file of files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
     return status
   }
 
-  /** A claim does not cover earlier versions that the same status reports as lost. */
+  /** The blocks and files of a state that a claim covers: all but the earlier versions that it reports as lost. */
   async #claimedIn(root: CID, claim: Claim, lostVersions: number): Promise<{ blocks: CID[]; files: FileEntry[] }> {
     const { dags } = this.#deps
     const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])]
     const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
     if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
-    // A version that is reported as lost may also be one whose loss is excused, so no version is promised then.
+    // The version reported as lost may be one whose missing copies `#counted` still includes. So if any is reported,
+    // only current files are guaranteed.
     return {
       blocks: blocks.filter((cid) => !short.some((file) => file.cid.equals(cid))),
       files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
@@ -145,7 +147,7 @@ export class Claims {
     return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
   }
 
-  /** Members that had the block at the start or the end of the call, or whose loss is excused. */
+  /** Members that had the block at the start or end of the call, or whose loss need not have been detected yet. */
   #counted(cid: CID, { before }: Claim): Set<Peer> {
     const { ledger } = this.#deps
     return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
@@ -167,7 +169,7 @@ export class Claims {
     const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
     this.#promises.set(owner, promises)
     for (const cid of cids) {
-      // Copies that were gone unnoticed may be among the claimed ones.
+      // The claim may include copies whose loss has not been detected yet.
       const losses = ledger.count(cid) - ledger.excusedFor(cid).length + Math.min(copies, wanted)
       if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
     }

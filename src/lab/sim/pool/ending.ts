@@ -1,12 +1,13 @@
-// Judges a healed cluster by its disks: nothing is lost without cause, what exists has its copies, the status names exactly
-// what is gone, removed content has left, and nobody holds more than its capacity. No damage is excused here.
+// Checks a settled cluster against its disks: nothing is lost without a fault, surviving content has its copies, the
+// status reports exactly the lost content, removed content is deleted, and no member exceeds its capacity. By now, all
+// damage must have been detected.
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
+import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/group-keys.ts'
 import { codecs, keyOfBlock } from '../../../core/block.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
 import { includes } from '../../../folders/map/join.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
-import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/group-keys.ts'
 import type { Judged } from '../judged.ts'
 import type { FileEntry } from '../peer/dags.ts'
 import { groupBytes, type Peer, programOf } from '../peer/program.ts'
@@ -32,7 +33,7 @@ export class PoolEnding {
   readonly #judged: Judged
   readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
   readonly #members: Peer[]
-  /** Keys of the blocks that the folder needs, and that the folder or a pin needs. */
+  /** By block key: `#ofFolder` has the blocks that the folder needs, and `#wanted` also those that pins need. */
   readonly #ofFolder = new Set<string>()
   readonly #wanted = new Map<string, CID>()
 
@@ -47,15 +48,18 @@ export class PoolEnding {
   async judge(): Promise<void> {
     const { workload } = this.#deps
     Object.assign(workload, { kept: [], readable: [] })
-    const [isFolderKnown] = await Promise.all([this.#folder(), ...workload.pinned.map((dag) => this.#pin(dag))])
-    if (isFolderKnown || this.#deps.shape.pins) this.#stores()
+    const [isFolderKnown] = await Promise.all([
+      this.#checkFolder(),
+      ...workload.pinned.map((dag) => this.#checkPin(dag)),
+    ])
+    if (isFolderKnown || this.#deps.shape.pins) this.#checkStores()
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): void {
     this.#judged.check(checkers[checker], isKept, sentence)
   }
 
-  async #folder(): Promise<boolean> {
+  async #checkFolder(): Promise<boolean> {
     const { machines, claims, dags, ledger, workload } = this.#deps
     const users = this.#members.filter(({ name }) => machines.get(name).role !== 'holder')
     const folders = users.map(folderAt)
@@ -71,7 +75,7 @@ export class PoolEnding {
     }
     for (const [name, cid] of claims.states) {
       const earlier = dags.stateAt(cid)
-      if (earlier && !includes(state, earlier)) this.#loss(name, cid, { what: 'a state', wasStored: true })
+      if (earlier && !includes(state, earlier)) this.#checkLoss(name, cid, { what: 'a state', wasStored: true })
     }
     const gone = files.filter((file) => {
       const isBlind = file.isCopy || workload.movedBlindly.has(`${machineOf(file.dot)} ${file.path}`)
@@ -80,28 +84,28 @@ export class PoolEnding {
     })
     workload.readable.push(...files.filter((file) => file.isCurrent && !gone.includes(file)).map(({ cid }) => cid))
     if (!gone.some(({ isCurrent }) => isCurrent))
-      for (const [at, folder] of folders.entries()) this.#directory(users[at]!, folder!)
+      for (const [at, folder] of folders.entries()) this.#checkDirectory(users[at]!, folder!)
     const statuses = await Promise.all(users.map((peer, at) => claims.ofFolder(peer, folders[at]!)))
     const keeps = (peer: Peer) => folderAt(peer)?.state.roots.keeps
     const whole = this.#members.filter((peer) => keeps(peer) === 'all' && !peer.run!.program!.isLeaving)
     const able = this.#members.filter((peer) => keeps(peer) !== 'files' && this.#hasRoom(peer))
     const wanted = statuses[0]!.wanted
-    this.#replicated('the folder', blocks, { wanted, able: [...whole, ...able] })
-    this.#replicated('the folder', blocks, { wanted: this.#members.length, able: whole })
+    this.#checkCopies('the folder', blocks, { wanted, able: [...whole, ...able] })
+    this.#checkCopies('the folder', blocks, { wanted: this.#members.length, able: whole })
     const isComplete = blocks.every((cid) => ledger.holdersOf(cid).length > 0)
     const isSafe = isComplete && new Set([...whole, ...able]).size >= wanted
-    for (const [at, status] of statuses.entries()) this.#status(users[at]!, status, { gone, isSafe })
+    for (const [at, status] of statuses.entries()) this.#checkStatus(users[at]!, status, { gone, isSafe })
     return true
   }
 
-  #directory({ name }: Peer, { options, state, disk }: OpenFolder): void {
+  #checkDirectory({ name }: Peer, { options, state, disk }: OpenFolder): void {
     if (options.path === undefined) return
     const { why, missing } = disk.status()
     const sentence = () => `${name} has not written its state, and misses ${missing.files} files: ${why ?? missing.why}`
     this.#check('written', state.done === state.root, sentence)
   }
 
-  #status({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
+  #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
     const { state, copies, why = '', lost } = status
     if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
     // A lean machine can serve bytes from its user's file that no store has room for.
@@ -117,7 +121,7 @@ export class PoolEnding {
     this.#judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
   }
 
-  async #pin(dag: Pinned): Promise<void> {
+  async #checkPin(dag: Pinned): Promise<void> {
     const { claims, random, workload } = this.#deps
     const peer = pick(random, this.#members)
     const info = await claims.ofPin(peer, dag)
@@ -125,7 +129,8 @@ export class PoolEnding {
     const mayExpire = dag.requests.some(({ expires }) => expires)
     if (mayExpire) claims.withdraw(dag)
     const wasStored = dag.requests.some(({ isDone }) => isDone) && dag.removals.length === 0 && !mayExpire
-    if (!info) return void (wasStored && this.#loss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
+    if (!info)
+      return void (wasStored && this.#checkLoss(dag.name, dag.root, { what: `the pin ${dag.name}`, wasStored }))
     workload.kept.push({ dag, wanted: info.copies })
     for (const cid of cids) this.#wanted.set(keyOfBlock(cid), cid)
     const exists = this.#exists(dag.name, cids, { what: dag.name, wasStored })
@@ -140,7 +145,7 @@ export class PoolEnding {
     if (!exists) return
     workload.readable.push(dag.root)
     const able = this.#members.filter((one) => this.#hasRoom(one, dag.sizeBytes) && !dag.offloaders.has(one.name))
-    this.#replicated(dag.name, cids, { wanted: info.copies, able })
+    this.#checkCopies(dag.name, cids, { wanted: info.copies, able })
     if (able.length >= info.copies)
       this.#check(
         'copies',
@@ -149,18 +154,21 @@ export class PoolEnding {
       )
   }
 
-  /** Judges the loss of each block that no member holds. `wasStored`: some store has had it for this owner. */
+  /**
+   * True if all blocks exist; otherwise checks each loss. `owner` is the pin or write that needs them, and `wasStored`
+   * is true if some store has certainly had them.
+   */
   #exists(owner: string, cids: readonly CID[], how: { what: string; wasStored: boolean }): boolean {
     const { ledger, claims } = this.#deps
     const gone = cids.filter((cid) => ledger.holdersOf(cid).length === 0)
-    for (const cid of gone) this.#loss(owner, cid, how)
+    for (const cid of gone) this.#checkLoss(owner, cid, how)
     const here = cids.filter((cid) => !gone.includes(cid))
     this.#judged.add(checkers.kept, how.wasStored ? here.length : 0)
     this.#judged.add(checkers.safe, here.filter((cid) => claims.promised(owner, cid) && ledger.count(cid) > 0).length)
     return gone.length === 0
   }
 
-  #loss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
+  #checkLoss(owner: string, cid: CID, { what, wasStored }: { what: string; wasStored: boolean }): void {
     const { ledger, claims, dags } = this.#deps
     const promised = claims.promised(owner, cid)
     const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
@@ -174,8 +182,8 @@ export class PoolEnding {
       )
   }
 
-  /** Each block that exists has its copies, or is on all members that are able to take it. */
-  #replicated(what: string, cids: readonly CID[], { wanted, able }: { wanted: number; able: Peer[] }): void {
+  /** Checks that each surviving block has `wanted` copies, or is on all members that are able to take it. */
+  #checkCopies(what: string, cids: readonly CID[], { wanted, able }: { wanted: number; able: Peer[] }): void {
     const { ledger, dags } = this.#deps
     for (const cid of cids) {
       const holders = ledger.holdersOf(cid)
@@ -189,7 +197,10 @@ export class PoolEnding {
     }
   }
 
-  /** For any group and its manifest, or for a pin that is held whole. A member that cannot finish leaving a full cluster takes no new copies. */
+  /**
+   * Whether a member has space for any group with its manifest, or for an ungrouped pin. A member that cannot finish
+   * leaving a full cluster takes no new copies.
+   */
   #hasRoom({ capacity, run }: Peer, pinBytes = 0): boolean {
     const { isLeaving, components } = run!.program!
     return (
@@ -198,7 +209,10 @@ export class PoolEnding {
     )
   }
 
-  /** Acts as the admin of a machine that has missed a removal, so that the next look finds the block gone. */
+  /**
+   * A machine that missed a removal keeps the content as an "orphan" until an admin decides. This releases the orphans
+   * that contain `removed`, or restores them if that fails, so that the next check passes.
+   */
   #settleOrphans(holder: Peer, removed: CID): void {
     const { components, store, peer } = programOf(holder)
     for (const { id, cid } of components.pins.orphansHere()) {
@@ -210,14 +224,17 @@ export class PoolEnding {
     }
   }
 
-  #stores(): void {
+  #checkStores(): void {
     const { workload, ledger, dags, machines } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
-    // A store that has lost a wanted node for good cannot tell what was below it, and so keeps all that it had then.
+    // A store that has permanently lost an inner node cannot tell which blocks it linked to, so it keeps all blocks
+    // that it had at that time.
     const manifests = this.#members.flatMap((peer) => {
       const { pins } = programOf(peer).store
-      return pins.names(groupPrefix + pinSetPrefix).flatMap((name) => dags.blocksOf(pins.kept(name)!))
+      // Holders keep the manifests, and so does the writer until the holders have proven their copies.
+      const names = ['', 'manifest/'].flatMap((kind) => pins.names(kind + groupPrefix + pinSetPrefix))
+      return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
     })
     const lostNodes = [...this.#wanted.values(), ...manifests].filter(
       (cid) => cid.code !== codecs.raw && ledger.holdersOf(cid).length === 0,

@@ -1,12 +1,13 @@
-// Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had before,
-// so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the status.
+// Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had
+// before, so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the
+// status.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
-import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import { pinKey } from '../../../content/pins/pin.ts'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
-import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf, selected } from '../peer/program.ts'
 import type { Shape, Stage } from '../peer/stage.ts'
 import type { Workload } from '../peer/users.ts'
@@ -15,7 +16,7 @@ import { ContentMaker, leafMostBytes } from '../pins/content.ts'
 import { fork, pick } from '../random.ts'
 import { Claims } from './claims.ts'
 
-/** A user's call. One that has failed has no end, since it may still take effect. */
+/** A user's call. If it failed, `endMs` stays infinite, since it may still take effect. */
 interface Call {
   peer: Peer
   startMs: number
@@ -24,11 +25,11 @@ interface Call {
 }
 
 export interface Pinned extends Dag {
-  /** Pins, and restores, which ask for no copies of their own. */
+  /** Calls that pinned or restored the DAG. A restore has `copies: 0`. */
   requests: (Call & { copies: number; expires: boolean })[]
-  /** `isInformed`: all members were up, and agreed on its record. */
+  /** `isInformed`: at the time of the removal, all members were running and agreed on the pin's record. */
   removals: (Call & { isInformed: boolean })[]
-  /** Machines that have asked for it to be kept elsewhere. */
+  /** Names of the machines that pinned it with `offload`. */
   offloaders: Set<string>
 }
 
@@ -46,25 +47,25 @@ const askAfterMostMs = 4_000
 
 export class PoolWorkload implements Workload {
   readonly stage: Stage
-  readonly machines: Machines
+  readonly machines: FolderMachines
   readonly dags: Dags
   readonly claims: Claims
   readonly pinned: Pinned[] = []
   readonly texts: Text[] = []
-  /** As `machine path`, the targets of renames by a call. The machine did not need to have their content. */
+  /** Targets of `folders.move`, as `machine path`. The machine may never have had their content. */
   readonly movedBlindly = new Set<string>()
-  /** As last judged: the pins that the cluster keeps, and the roots of the files and pins that have all their blocks. */
+  /** Set by the latest final check: the live pins, and the roots of the files and pins that have all their blocks. */
   kept: { dag: Pinned; wanted: number }[] = []
   readable: CID[] = []
   readonly #keepMs: number
   readonly #content: ContentMaker
-  /** What has been written to each path since it was purged, and what the last purge may have removed. */
+  /** The texts written to each path since it was purged, and the texts that the last purge may have removed. */
   readonly #written = new Map<string, Text[]>()
   #purged: Text[] = []
 
   constructor(stage: Stage, { roles, keepMs }: NonNullable<Shape['pool']>) {
     this.stage = stage
-    this.machines = new Machines(fork(stage.random), { folder: poolFolder, roles })
+    this.machines = new FolderMachines(fork(stage.random), { folder: poolFolder, roles })
     this.dags = Dags.onDisks(stage.cluster.peers)
     this.claims = new Claims({ ...stage, dags: this.dags })
     this.#keepMs = keepMs
@@ -76,7 +77,7 @@ export class PoolWorkload implements Workload {
       await programOf(first).share(poolFolder, this.machines.get(first.name).role, this.#keepMs)
   }
 
-  look(members: readonly Peer[]): void {
+  observe(members: readonly Peer[]): void {
     this.machines.open(members)
   }
 
@@ -92,7 +93,7 @@ export class PoolWorkload implements Workload {
     else if (roll < 0.92 && !shape.pins?.isUnread)
       void users.run(peer, 'verifies', (program) => ledger.scrub(peer, program))
     else void users.run(peer, 'collects', (program) => program.peer.gc())
-    this.#ask(
+    this.#checkStatus(
       pick(random, awake),
       random.unit() < 0.5 && this.pinned.length > 0 ? pick(random, this.pinned) : undefined,
     )
@@ -113,7 +114,7 @@ export class PoolWorkload implements Workload {
     await Promise.all(reads)
   }
 
-  /** One change of the folder, if the machine has it. */
+  /** Makes one random change to the folder, unless the machine is only a holder. */
   edit(peer: Peer): void {
     const { random, users } = this.stage
     const { role, disk } = this.machines.get(peer.name)
@@ -132,10 +133,10 @@ export class PoolWorkload implements Workload {
         isOnDisk ? disk.remove(path) : folders.delete(poolFolder.name, path, options),
       )
     else this.#purge(peer, random.unit() < 0.5 ? '' : path)
-    this.#askLater(peer, undefined)
+    this.#checkStatusSoon(peer, undefined)
   }
 
-  /** Small pins at once, which are stored and replicated in batches. */
+  /** Adds many small pins at once, so that they are stored and replicated in batches. */
   burst(peer: Peer): void {
     const { random, users } = this.stage
     const copies = pick(random, [2, 3])
@@ -146,7 +147,7 @@ export class PoolWorkload implements Workload {
         users.run(peer, `adds ${dag.name} with ${copies} copies`, (program) => program.add(dag, copies)),
       )
     }
-    this.#askLater(peer, this.pinned.at(-1))
+    this.#checkStatusSoon(peer, this.pinned.at(-1))
   }
 
   #write(peer: Peer, path: string, isOnDisk: boolean): void {
@@ -167,7 +168,7 @@ export class PoolWorkload implements Workload {
   #newText(): Text {
     const { random } = this.stage
     const name = `t${this.texts.length + 1}`
-    // A store keeps large blocks in files, and only for those it records the user's file as a source of repairs.
+    // Include large blocks: a store keeps those in files, and can repair only those from the user's file.
     const sizeBytes = random.unit() < 0.3 ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
     const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
     const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }
@@ -271,17 +272,17 @@ export class PoolWorkload implements Workload {
       isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere, ...expiry })
     const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what} elsewhere` : what, add)
     if (!(await this.#note(dag.requests, { peer, copies, expires }, adding))) return
-    this.#askLater(peer, dag)
+    this.#checkStatusSoon(peer, dag)
     if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
-  /** The first claim after a change is the likeliest to be wrong. */
-  #askLater(peer: Peer, dag: Dag | undefined): void {
+  /** Requests the status soon after a change, when its claim is most likely to be wrong. */
+  #checkStatusSoon(peer: Peer, dag: Dag | undefined): void {
     const delayMs = askAfterMostMs * this.stage.random.unit() ** 2
-    this.stage.cluster.time.schedule(delayMs, () => this.#ask(peer, dag))
+    this.stage.cluster.time.schedule(delayMs, () => this.#checkStatus(peer, dag))
   }
 
-  #ask(peer: Peer, dag: Dag | undefined): void {
+  #checkStatus(peer: Peer, dag: Dag | undefined): void {
     const [{ ledger, random }, { claims }] = [this.stage, this]
     const program = peer.run?.program
     if (!program || !ledger.members().includes(peer)) return

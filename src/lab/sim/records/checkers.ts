@@ -1,10 +1,10 @@
-// What must hold after any run, judged from the clients' history and what the replicas hold at the end. The checkers
-// know what a writer had seen because the clients wrote it down, not because the cluster says so: a version vector that lies is found out.
+// Checks the guarantees of records against the clients' history and the final state of the replicas. Causality comes
+// from the clients' own log of what they read, not from the cluster, so a wrong version vector is detected.
 
 import type { Judged } from '../judged.ts'
 import { isWrite, type Operation, type RecordHistory, type WriteName } from './history.ts'
 
-/** What one peer holds of one key: the names of its siblings, removals included if `removed` says that it knows of one. */
+/** One peer's copy of one key: the values of its siblings, and whether it has a tombstone. */
 export interface Held {
   values: readonly WriteName[]
   /** True if the key has a tombstone among its siblings. */
@@ -13,11 +13,11 @@ export interface Held {
 
 export interface Replica {
   peer: string
-  /** By key; only keys that it owns by the ring of the end. */
+  /** By key. Includes only the keys that the peer owns in the final ring. */
   owned: ReadonlyMap<string, Held>
 }
 
-/** What a watcher was shown since it began. */
+/** The values that a watcher has received since `sinceMs`, by key. */
 export interface Watched {
   peer: string
   sinceMs: number
@@ -26,14 +26,14 @@ export interface Watched {
 
 export interface Ending {
   replicas: readonly Replica[]
-  /** Peers whose disks were lost: what only they acknowledged may be gone. */
+  /** Peers whose disks were lost. Writes that only they acknowledged may be lost. */
   wiped: ReadonlySet<string>
   epochs: ReadonlyMap<string, string>
   hints: ReadonlyMap<string, number>
   watchers: readonly Watched[]
 }
 
-/** All that must hold. */
+/** Runs all checkers of this file. */
 export function checkRecords(history: RecordHistory, ending: Ending, judged: Judged): void {
   const past = new Past(history)
   for (const check of [lostWrites, falseSiblings, resurrections, falseAbsences, missedByWatchers])
@@ -42,7 +42,7 @@ export function checkRecords(history: RecordHistory, ending: Ending, judged: Jud
   for (const check of [divergences, epochsApart, undeliveredHints]) check(judged, ending)
 }
 
-/** Who had seen what: the causal order of writes as the clients made it. */
+/** The causal order of writes, derived from the values that each client had read before it wrote. */
 export class Past {
   readonly operations: readonly Operation[]
   readonly writes: readonly (Operation & { write: WriteName })[]
@@ -58,14 +58,14 @@ export class Past {
     return this.#byName.get(write)
   }
 
-  /** These writes and all that their writers had seen, however long ago. */
+  /** These writes and all their causal predecessors. */
   closure(writes: Iterable<WriteName>): Set<WriteName> {
     const all = new Set(writes)
     for (const write of all) for (const earlier of this.#byName.get(write)?.saw ?? []) all.add(earlier)
     return all
   }
 
-  /** What the writer had seen before; nothing if nobody can tell. */
+  /** The causal predecessors of a write. Empty if they are unknown. */
   before(write: WriteName): Set<WriteName> {
     const operation = this.#byName.get(write)
     return this.closure(operation && !operation.isGuess ? operation.saw : [])
@@ -73,8 +73,8 @@ export class Past {
 }
 
 /**
- * No acknowledged write is lost, unless everybody who acknowledged it lost the disk. A removal has no value to look for:
- * whatever it may have removed is let off here, and what comes back in spite of one is found as a resurrection.
+ * No acknowledged write is lost, unless every peer that acknowledged it lost its disk. A removal leaves no value to
+ * look for, so the writes that it may have removed are exempt. `resurrections` detects lost removals.
  */
 export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
   const judge = judged.checker('no acknowledged write is lost')
@@ -89,7 +89,7 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
   }
 }
 
-/** A sibling was written by somebody, for this key, and not certainly refused. */
+/** Every sibling was written to this key, was not refused, occurs once, and is not replaced by another sibling. */
 export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending): void {
   const judge = judged.checker('siblings are neither lost nor false')
   for (const { peer, key, write, values } of siblingsIn(replicas)) {
@@ -104,7 +104,7 @@ export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending):
   }
 }
 
-/** What an acknowledged write or removal had replaced does not come back. */
+/** A value that an acknowledged write or removal has replaced never reappears. */
 export function resurrections(judged: Judged, past: Past, { replicas, wiped }: Ending): void {
   const judge = judged.checker('what was replaced or deleted stays so')
   const [gone, siblings] = [new Map<WriteName, Operation>(), siblingsIn(replicas)]
@@ -118,7 +118,7 @@ export function resurrections(judged: Judged, past: Past, { replicas, wiped }: E
   }
 }
 
-/** Of two strict compare-and-sets that had seen the same, at most one succeeds. */
+/** Of two strict compare-and-sets that expect the same version, at most one succeeds. */
 export function lostUpdates(judged: Judged, past: Past): void {
   const judge = judged.checker('no lost update among strict callers')
   const first = new Map<string, number>()
@@ -132,7 +132,7 @@ export function lostUpdates(judged: Judged, past: Past): void {
   }
 }
 
-/** A strict read sees every strict write that had ended before it began, or what replaced that. */
+/** A strict read returns every strict write that completed before it began, or a successor of that write. */
 export function staleReads(judged: Judged, past: Past): void {
   const judge = judged.checker('a quorum read sees the latest quorum write')
   for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
@@ -148,7 +148,7 @@ export function staleReads(judged: Judged, past: Past): void {
   }
 }
 
-/** A strict read shows nothing that failed, or that an earlier strict operation had already seen replaced. */
+/** A strict read returns no failed write, and no value that an earlier strict operation has seen replaced. */
 export function reversedReads(judged: Judged, past: Past): void {
   const judge = judged.checker('strict reads never go back')
   for (const { id, key, values, startMs, endMs } of past.operations.filter(isStrictRead)) {
@@ -162,7 +162,7 @@ export function reversedReads(judged: Judged, past: Past): void {
   }
 }
 
-/** A quorum read does not deny a key that a quorum of its owners has acknowledged. */
+/** A quorum read never reports a key as absent after a quorum of its owners has acknowledged it. */
 export function falseAbsences(judged: Judged, past: Past, { wiped }: Ending): void {
   const judge = judged.checker('a quorum read never denies an acknowledged key')
   for (const { id, kind, key, outcome, values, startMs, endMs } of past.operations) {
@@ -195,7 +195,7 @@ function isWiped({ acknowledgedBy }: Operation, wiped: Ending['wiped']): boolean
   return acknowledgedBy.length > 0 && acknowledgedBy.every((peer) => wiped.has(peer))
 }
 
-/** After healing all owners of a key hold the same. */
+/** Once the cluster has settled, all owners of a key have the same siblings. */
 export function divergences(judged: Judged, { replicas }: Ending): void {
   const judge = judged.checker('replicas converge')
   const first = new Map<string, { peer: string; shown: string }>()
@@ -220,8 +220,8 @@ export function undeliveredHints(judged: Judged, { hints }: Ending): void {
 }
 
 /**
- * A watcher at an owner was shown every version that is there at the end, or what came after, if it was written while it
- * watched. One elsewhere lives by gossip, which may be lost.
+ * A watcher on an owner receives every final value that was written while it watched, or a successor. Watchers on other
+ * peers are not checked, since they rely on gossip, which may be lost.
  */
 export function missedByWatchers(judged: Judged, past: Past, { watchers, replicas }: Ending): void {
   const judge = judged.checker('watchers see every final version')

@@ -1,22 +1,22 @@
-// What happened to records, as their clients saw it: every operation with when it began and ended, what it wrote, what its
-// writer had seen, and what came back. It knows nothing of the peers' insides.
-import { History, type OperationBase, type Outcome, spanOf } from '../history.ts'
+// The history of record operations from the clients' side: when each began and ended, the value that it wrote, the
+// values that its writer had read, and its result. It uses no internal state of the peers.
+import { type OperationBase, type Outcome, RunHistory, spanOf } from '../history.ts'
 
-/** A write by its name, which is also the value that it writes: no two are alike. */
+/** The unique name of a write, which is also the value that it writes. */
 export type WriteName = string
 
 export interface Operation extends OperationBase {
   readonly kind: 'put' | 'remove' | 'get' | 'quorum get' | 'cas'
   readonly key: string
-  /** Owners only, and a quorum of them. */
+  /** True if the operation needs a quorum of owners, without stand-ins. */
   readonly strict: boolean
   /** What a put, a cas or a remove writes. */
   readonly write: WriteName | undefined
-  /** What the writer had read and meant to replace; of a put that leaves it to the cluster, what it may have replaced. */
+  /** The values that the writer had read and meant to replace. If `isGuess`, all values that it may have replaced. */
   saw: readonly WriteName[]
-  /** True if `saw` says more than the writer knows. */
+  /** True for a put without a causal context from an earlier read. Its `saw` is only an upper bound. */
   readonly isGuess: boolean
-  /** A get: the siblings it was shown. */
+  /** For a get, the siblings that it returned. */
   values: readonly WriteName[]
   /** A write: the peers that acknowledged it, by name. */
   acknowledgedBy: readonly string[]
@@ -29,7 +29,7 @@ export interface Begun {
   strict: boolean
   write?: WriteName
   saw?: readonly WriteName[]
-  /** True for a write without a context, which replaces what the cluster finds. */
+  /** True for a write without a context, which replaces whichever values the peer finds. */
   isGuess?: boolean
 }
 
@@ -42,7 +42,7 @@ export interface Ended {
   left?: readonly WriteName[]
 }
 
-export class RecordHistory extends History<Operation> {
+export class RecordHistory extends RunHistory<Operation> {
   begin(begun: Begun): Operation {
     const operation: Operation = {
       ...this.begun(),
@@ -61,8 +61,8 @@ export class RecordHistory extends History<Operation> {
   }
 
   /**
-   * Only the first end counts: a client that gave up does not hear a late answer. But its peer may have slept and gone on
-   * with a write that told nothing of what it replaces: that is known when the call comes back.
+   * Records the outcome. Only the first one counts, since a client that gave up ignores a late response. That response
+   * still updates `saw` for a write without a context, which a sleeping peer may have applied much later.
    */
   end(operation: Operation, ended: Ended): void {
     if (operation.isGuess) operation.saw = this.#replaceable(operation, ended.left ?? [])
@@ -74,7 +74,7 @@ export class RecordHistory extends History<Operation> {
     operation.error = ended.error
   }
 
-  /** Every write of the key that had begun and was not left beside this one. */
+  /** The writes that this one may have replaced: all begun so far on its key, except the remaining siblings. */
   #replaceable({ key, write }: Operation, left: readonly WriteName[]): WriteName[] {
     return this.operations
       .filter(isWrite)
@@ -87,7 +87,7 @@ export function isWrite(operation: Operation): operation is Operation & { write:
   return operation.write !== undefined
 }
 
-/** One line of a history, for people. */
+/** Formats an operation as one line of a failure report. */
 export function lineOf(operation: Operation): string {
   const { id, peer, kind, key, strict, write, saw, isGuess, outcome, values, acknowledgedBy, error } = operation
   const wrote =

@@ -1,5 +1,5 @@
-// Bugs for the checkers to find, one at a time: rules that records are handed instead of their own. Nothing in production
-// replaces any.
+// Deliberate bugs, injected one at a time to verify that the checkers detect them. Most replace a replication rule of
+// the records, which production code never does.
 import { limits } from '../../../core/limits.ts'
 import type { Admission } from '../../../core/ports.ts'
 import type { ClusterPorts } from '../../../peer/node/cluster.ts'
@@ -18,31 +18,31 @@ export const recordBugs = [
 ] as const
 export type RecordBug = (typeof recordBugs)[number]
 
-/** The rules with a bug in them; undefined for a bug that is elsewhere. */
+/** Returns faulty rules, or undefined if the bug is not in the rules. */
 export function rulesWithBug(bug: RecordBug | undefined): ReplaceRules | undefined {
   switch (bug) {
-    // Of concurrent writes the one that is latest by its author's clock stays, as if clocks told the truth.
+    // Of concurrent writes, only the one with the latest timestamp is kept, as if clocks were reliable.
     case 'wall-clock-wins':
       return (real) => ({
         ...real,
         merge: (a, b) => latest(real.merge(a, b)),
         issue: (set, write, dot) => latest(real.issue(set, write, dot)),
       })
-    // Only the present owners are asked, and the old ones drop what they have before the new ones confirm it.
+    // Only current owners are contacted, and former owners delete their copies before the new ones confirm them.
     case 'no-overlap':
       return (real) => ({ ...real, groups: (present) => [present], confirmers: () => [] })
-    // Counts begin anew with every key's row, so that one may come twice when the row has gone.
+    // Each key has its own write counter, so a dot can be reused once the key has been deleted from the table.
     case 'dots-per-key':
       return (real) => ({ ...real, nextDot: ({ store, set }) => ({ store, count: (set.seen.get(store) ?? 0) + 1 }) })
     case 'minority-votes':
       return (real) => ({ ...real, votesNeeded: () => 1 })
-    // The disks lie, not the records.
+    // The other bugs are injected into the disks or the admission.
     default:
       return undefined
   }
 }
 
-/** Members prove themselves for each secret that connects; with `two-proofs` nobody takes more than that. */
+/** Members send one proof for each secret that is still valid. With `two-proofs`, more than two are rejected. */
 export function admissionWithBug(bug: RecordBug | undefined, real: Admission): Admission {
   if (bug !== 'two-proofs') return real
   return {

@@ -1,14 +1,14 @@
-// A simulated peer: the components of a real one, wired by the node as in production, over simulated ports. Here is the only
-// place that knows how a client's wishes become calls of the records, and what the checkers may look at.
+// A simulated peer with the real membership and records, wired as in production over simulated ports. This adapter
+// translates client requests into calls of the records, and exposes the state that the checkers inspect.
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
 import { runWorkers } from '../../../base/worker.ts'
+import { ringOf } from '../../../content/placement/ring.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type ClusterComponents, openCluster, openMembership } from '../../../peer/node/cluster.ts'
-import type { KeptSecrets } from '../../../peer/node/stored-secrets.ts'
-import { ringOf } from '../../../content/placement/ring.ts'
+import type { StoredSecrets } from '../../../peer/node/stored-secrets.ts'
 import type { MachinePorts } from '../cluster.ts'
 import type { MemberProgram } from '../traffic.ts'
 import { admissionWithBug, type RecordBug, rulesWithBug } from './injected-bugs.ts'
@@ -19,10 +19,10 @@ export interface PeerOptions {
   bug?: RecordBug | undefined
 }
 
-/** Addresses in an invite line, and how often they are tried. */
+/** The number of addresses in an invite, and the interval at which they are dialed. */
 const invitersMax = 3
 const meetEveryMs = 2_000
-/** How often a peer that leaves looks whether its records have gone. */
+/** How often a leaving peer checks whether it has handed off all its records. */
 const drainPollMs = 500
 
 /** Errors after which a write has not happened and never will. */
@@ -36,7 +36,7 @@ const refusals = new Set([
   'VERSION_MISMATCH',
 ])
 
-type Rotations = Awaited<ReturnType<KeptSecrets['openRotations']>>
+type Rotations = Awaited<ReturnType<StoredSecrets['openRotations']>>
 type LocalRecord = ReturnType<ClusterComponents['records']['local']> extends Iterable<infer One> ? One : never
 
 /** Members and records, wired as in production. */
@@ -52,13 +52,13 @@ export async function startPeer(ports: MachinePorts, options: PeerOptions): Prom
   )
   const rotations = ports.secrets && (await startRotations(scope, ports, ports.secrets, components))
   scope.defer(meetInviters(ports))
-  return new PeerProgram(components, ports, { rotations, copies: options.copies, opened: scope.move() })
+  return new RecordsProgram(components, ports, { rotations, copies: options.copies, opened: scope.move() })
 }
 
 async function startRotations(
   scope: Scope,
   ports: MachinePorts,
-  secrets: KeptSecrets,
+  secrets: StoredSecrets,
   { members }: ClusterComponents,
 ): Promise<Rotations> {
   const rotations = await secrets.openRotations({ ...ports, membership: members })
@@ -67,13 +67,13 @@ async function startRotations(
   return rotations
 }
 
-/** Members alone. */
+/** Starts only the membership protocol, without records. */
 export async function startMember(ports: MachinePorts): Promise<MemberProgram> {
   const components = await openMembership(clusterPorts(ports), ports)
   const stopMeeting = meetInviters(ports)
   return {
     epoch: () => components.members.view().epoch,
-    newsLeft: () => components.members.newsLeft,
+    newsLeft: () => components.members.pendingUpdates,
     notAlive: () => components.members.members().flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : [peer])),
     livenessOf: (peer) => components.members.member(peer)?.liveness,
     async [Symbol.asyncDispose]() {
@@ -87,7 +87,7 @@ function clusterPorts(ports: MachinePorts) {
   return { ...ports, tables: { members: ports.table('members'), records: ports.table('records') } }
 }
 
-/** Dials who invited this peer until somebody is connected, as the host does with its bootstrap addresses. */
+/** Dials the inviters whenever this peer has no connection, as the real host does with its bootstrap addresses. */
 export function meetInviters({ network, clock, invitedBy }: MachinePorts): () => void {
   let isStopped = false
   const meet = async () => {
@@ -101,7 +101,7 @@ export function meetInviters({ network, clock, invitedBy }: MachinePorts): () =>
   }
 }
 
-class PeerProgram implements Program {
+class RecordsProgram implements Program {
   readonly #components: ClusterComponents
   readonly #ports: MachinePorts
   readonly #rotations: Rotations | undefined

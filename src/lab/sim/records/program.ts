@@ -1,61 +1,64 @@
-// What a simulated client can ask of the program on its machine. The workload speaks this alone, so that the checkers can be
-// tried on toys that break every promise in turn, and the real records are one more program.
+// The interface between simulated clients and a record store. The workload uses nothing else, so the checkers can run
+// against the real records, and against toy stores that violate each guarantee on purpose.
 import type { Leaving } from '../faults.ts'
 
 export interface Shown {
   /** The values of all siblings. */
   values: string[]
-  /** What a later write hands back to say that it has seen these. */
+  /** The causal context, which a later write passes to replace these values. */
   context: unknown
 }
 
 export interface ClientWrite {
   /** Undefined removes the key. */
   value: string | undefined
-  /** From a get: replaces what that saw. Undefined: replaces nothing. `unread`: whatever the cluster finds. */
+  /**
+   * The values to replace: with the context of a get, those that it returned; with `unread`, all that the peer finds;
+   * with undefined, none.
+   */
   context: unknown | 'unread'
-  /** Owners only, a quorum of them. */
+  /** Requires a quorum of owners, without stand-ins. */
   strict: boolean
-  /** Only if the key still is as `context` saw it. */
+  /** Writes only if the key has not changed since `context` was read. */
   isConditional: boolean
 }
 
 export interface Written {
   /** Names of the peers that have it durably. */
   acknowledgedBy: string[]
-  /** The values of all siblings, this one included. */
+  /** The values of all siblings after the write, including its own. */
   left: string[]
 }
 
 export interface Program extends Leaving {
   get(key: string, options: { strict: boolean; quorum?: boolean }): Promise<Shown>
-  /** Throws what `isRefusal` tells apart. */
+  /** If this throws, `isRefusal` tells whether the write certainly had no effect. */
   write(key: string, write: ClientWrite): Promise<Written>
   list(): Promise<string[]>
   /** Calls back with the values that a key has now. */
   watch(listen: (key: string, values: string[]) => void): () => void
   /** True for an error after which the write has certainly not happened, and never will. */
   isRefusal(error: unknown): boolean
-  /** Replaces the secret of the cluster, where that happens. */
+  /** Rotates the cluster secret, in runs that enable rotation. */
   rotate?(): Promise<void>
-  /** Changes settings until the next start. */
+  /** `move` and `setCopies` change settings until the next start. */
   move?(to: { zone: string; capacity: number }): Promise<void>
   setCopies?(copies: number): void
   setPolicy?(prefix: string, isStrict: boolean): Promise<unknown>
-  /** True if a majority had been lost. */
+  /** Recovers from the loss of a majority. Returns false if none had been lost. */
   recover?(): Promise<boolean>
   inspect(): Inspected
 }
 
-/** What the checkers are told of one peer at the end; read from its tables, not over the network. */
+/** A peer's final state for the checkers, read directly from its tables. */
 export interface Inspected {
-  /** What it holds of a key; undefined if it holds nothing. */
+  /** The peer's copy of a key, if it has one. */
   held(key: string): { values: string[]; removed: boolean } | undefined
   /** True if this peer owns the key by its own view. */
   owns(key: string): boolean
-  /** Writes that it keeps for others. */
+  /** The number of writes that it has yet to deliver as a stand-in. */
   hints: number
   epoch: string
-  /** Tells secrets of the cluster apart, where they are replaced. */
+  /** The ID of its current cluster secret, in runs that enable rotation. */
   secret?: string | undefined
 }

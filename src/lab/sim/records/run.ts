@@ -3,15 +3,15 @@
 import { sentenceOf } from '../../../base/errors.ts'
 import { seededRandom } from '../../../base/random.ts'
 import type { SimulatedPeer, StartProgram } from '../cluster.ts'
-import { Faults, type Trouble } from '../faults.ts'
-import { type Finding, storyOf } from '../history.ts'
+import { type FaultMix, Faults } from '../faults.ts'
+import { type Finding, failureReportOf } from '../history.ts'
 import { Judged } from '../judged.ts'
 import { fork, pick } from '../random.ts'
 import { Model, type ModelDeps, type RunOptions, type RunResult, runModel } from '../run.ts'
 import { checkRecords, divergences, type Ending, type Replica, undeliveredHints } from './checkers.ts'
 import { lineOf, type Operation, RecordHistory } from './history.ts'
 import type { Inspected, Program } from './program.ts'
-import { Watchers } from './watchers.ts'
+import { WatcherLog } from './watchers.ts'
 import { Workload } from './workload.ts'
 
 export interface RecordsOptions extends RunOptions {
@@ -21,14 +21,14 @@ export interface RecordsOptions extends RunOptions {
 
 export type RecordsResult = RunResult<RecordHistory>
 
-/** How often the secret is replaced, in terms of any other trouble. */
+/** A rotation of the secret is this many times as likely as each other fault. */
 const rotationsForEachKind = 4
 const copiesAtStart = 3
 const settleEveryMs = 2_000
-/** Anti-entropy, hints and members have this long to bring everything together once all is healed. */
+/** Time allowed for anti-entropy, hints and membership to converge after the faults end. */
 const settleLimitMs = 20 * 60_000
-/** What is still on its way when all looks well arrives within this. */
-const afterglowMs = 10_000
+/** Extra time for messages that are still in transit when the cluster appears settled. */
+const inTransitMs = 10_000
 
 export function runRecords(start: StartProgram<Program>, options: RecordsOptions): Promise<RecordsResult> {
   const shape = shapeOf(options.seed)
@@ -48,12 +48,12 @@ interface Shape {
   zones: number
   loss: number
   strictShare: number
-  trouble: Trouble
-  /** Members replace the secret of their cluster. */
+  trouble: FaultMix
+  /** True if members rotate the cluster secret. */
   rotates: boolean
 }
 
-/** Seeds differ in kind, not only in luck: a third of them leave the ring alone, in a third members come and go, a third lose messages. */
+/** Derives a run's parameters. Each mix of faults gets a third of the seeds; independently, a third lose messages. */
 function shapeOf(seed: number): Shape {
   const random = seededRandom(seed ^ 0x5eed)
   const shape = {
@@ -62,7 +62,8 @@ function shapeOf(seed: number): Shape {
     strictShare: random.unit(),
     trouble: pick(random, ['still', 'all', 'churn'] as const),
   }
-  // Who joins while the secret is replaced may have to be invited again, which nobody does here.
+  // Rotate only in runs without joins: a peer that joins during a rotation may need a new invite, which is not
+  // simulated.
   return { ...shape, rotates: shape.trouble === 'still' && random.unit() < 0.5 }
 }
 
@@ -72,7 +73,7 @@ class RecordsModel extends Model<Program, Operation> {
   readonly faults: Faults<Program>
   readonly #history: RecordHistory
   readonly #shape: Shape
-  readonly #watchers: Watchers
+  readonly #watchers: WatcherLog
   #isHealed = false
 
   constructor(deps: ModelDeps<Program, RecordHistory>, shape: Shape) {
@@ -88,7 +89,7 @@ class RecordsModel extends Model<Program, Operation> {
         ? []
         : this.#reconfigurations()
     this.faults = new Faults({ cluster, history, random: fork(random), clients: this.clients }, { trouble, more })
-    this.#watchers = new Watchers(cluster)
+    this.#watchers = new WatcherLog(cluster)
   }
 
   viewOf(program: Program): string {
@@ -96,7 +97,7 @@ class RecordsModel extends Model<Program, Operation> {
     return `${epoch} ${secret}`
   }
 
-  look(): void {
+  observe(): void {
     this.#watchers.attach()
   }
 
@@ -119,7 +120,10 @@ class RecordsModel extends Model<Program, Operation> {
     ]
   }
 
-  /** At rest every counter can be read and set again. Only the loss of disks may make a recovery necessary first. */
+  /**
+   * Checks that every key that clients used for compare-and-set can be read and set again. Only the loss of disks may
+   * make a recovery necessary first.
+   */
   async #stuckKeys(): Promise<Finding[]> {
     const checker = 'strict operations resume'
     const program = pick(this.random, this.members()).run!.program!
@@ -170,11 +174,11 @@ class RecordsModel extends Model<Program, Operation> {
 
   #rotate({ name, run }: SimulatedPeer<Program>): void {
     this.#history.event(`${name} replaces the secret`)
-    // Whoever is not reached gets it later.
+    // Members that are unreachable now receive the new secret later.
     run?.program?.rotate?.().catch(() => {})
   }
 
-  /** Waits until nothing is left to do: everybody up and of one mind, every hint delivered, all replicas alike. */
+  /** Waits until all members are running with the same view, all hints are delivered, and all replicas are equal. */
   async #settle(): Promise<void> {
     const { time } = this.cluster
     const untilMs = time.nowMs + settleLimitMs
@@ -182,7 +186,7 @@ class RecordsModel extends Model<Program, Operation> {
       await time.run(settleEveryMs)
       if (this.#isSettled()) break
     }
-    await time.run(afterglowMs)
+    await time.run(inTransitMs)
     this.#history.event('the cluster has come to rest')
   }
 
@@ -218,7 +222,7 @@ class RecordsModel extends Model<Program, Operation> {
 export function recordsStoryOf({ findings, history }: RecordsResult): string[] {
   const keys = new Set(findings.flatMap(({ key }) => key ?? []))
   const concerned = history.operations.filter(({ key }) => keys.has(key))
-  return storyOf(
+  return failureReportOf(
     findings,
     history.events,
     concerned.map((operation) => ({ atMs: operation.startMs, line: lineOf(operation) })),

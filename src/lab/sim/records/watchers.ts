@@ -1,11 +1,11 @@
-// Watchers on every peer of a cluster. One that was interrupted, because its peer went down, starts anew with an empty
-// memory; what a watcher was shown is kept for as long as its program runs.
+// Runs a record watcher on every peer of a cluster, and collects the values that it receives. When a peer restarts, it
+// gets a new watcher, and the earlier values no longer count.
 
 import type { Cluster } from '../cluster.ts'
 import type { Watched } from './checkers.ts'
 import type { Program } from './program.ts'
 
-export class Watchers {
+export class WatcherLog {
   readonly #cluster: Cluster<Program>
   readonly #shown = new Map<Program, { sinceMs: number; shown: Map<string, Set<string>> }>()
 
@@ -13,7 +13,7 @@ export class Watchers {
     this.#cluster = cluster
   }
 
-  /** Watches at every program that is not watched yet. */
+  /** Starts a watcher on every running program that has none. */
   attach(): void {
     for (const { run } of this.#cluster.running()) {
       const program = run!.program!
@@ -28,7 +28,7 @@ export class Watchers {
     }
   }
 
-  /** What those whose program still runs were shown. */
+  /** The values received by the watchers of the programs that are still running. */
   seen(): Watched[] {
     return this.#cluster.running().flatMap(({ name, run }) => {
       const watched = this.#shown.get(run!.program!)

@@ -1,6 +1,6 @@
-// Clients that work on a cluster while it suffers. They put, remove, read and count at random peers, on few keys that they
-// fight over and on many that they do not, and write down what they saw and what they were told. A client reads before it
-// writes, most of the time, and hands back what it has seen; what it says it saw is what the checkers judge by.
+// Clients that put, remove, read and compare-and-set records on random peers while faults are injected. They use a few
+// contended keys and many uncontended ones. A client usually reads before it writes, and passes the context of that
+// read. It logs the values read and every outcome, and the checkers rely on this log.
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
 import { Clients } from '../clients.ts'
@@ -11,10 +11,10 @@ import type { Begun, Operation, RecordHistory } from './history.ts'
 import type { Program, Shown } from './program.ts'
 
 export interface WorkloadOptions {
-  /** Keys that clients fight over; as many again are counters. */
+  /** The number of contended keys. As many further keys, the "counters", are used for compare-and-set. */
   hotKeys: number
   coldKeys: number
-  /** Share of operations that count owners only. */
+  /** The fraction of operations that are strict. */
   strictShare: number
 }
 
@@ -24,11 +24,11 @@ const patienceMs = 20_000
 type Peer = SimulatedPeer<Program>
 
 interface Seen extends Shown {
-  /** What the values were when they were read: the context may cover more, never less. */
+  /** The values that the read returned. Its context covers at least these. */
   values: string[]
 }
 
-interface Wish {
+interface WriteRequest {
   kind: 'put' | 'remove' | 'cas'
   key: string
   strict: boolean
@@ -106,16 +106,16 @@ export class Workload extends Clients<Program, Operation> {
     if (seen && seen.values.length > 0) await this.#write(peer, { kind: 'remove', key, strict, seen })
   }
 
-  /** A put as people type it: it says nothing of what it replaces. */
+  /** A put without a context, as a user would issue on the command line. */
   async #overwrite(peer: Peer, strict: boolean): Promise<void> {
     const key = `plain/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
     await this.#write(peer, { kind: 'put', key, strict, seen: 'unread' })
   }
 
-  /** Reads and writes what must be next: strict compare-and-set. */
+  /** Updates a counter with a strict read and a compare-and-set. */
   async #count(peer: Peer): Promise<void> {
     const key = `count/${Math.floor(this.#random.unit() * this.#options.hotKeys)}`
-    // Writes in quick succession skip the prepare round.
+    // Sometimes repeat, since a write that closely follows another skips the prepare phase of the consensus.
     do {
       const seen = await this.#get(peer, key, true)
       if (!seen) return
@@ -127,7 +127,7 @@ export class Workload extends Clients<Program, Operation> {
     await peer.run?.program?.list().catch(() => {})
   }
 
-  /** Something seen just now, or before, or at another peer, or nothing at all. */
+  /** Picks the context for a put: a fresh read, an earlier read on this or another peer, or none. */
   async #context(peer: Peer, key: string): Promise<Seen | undefined> {
     const roll = this.#random.unit()
     if (roll < 0.15) return undefined
@@ -136,7 +136,7 @@ export class Workload extends Clients<Program, Operation> {
     return this.#seen.get(`${other.name} ${key}`)
   }
 
-  async #write(peer: Peer, { kind, key, strict, seen }: Wish): Promise<void> {
+  async #write(peer: Peer, { kind, key, strict, seen }: WriteRequest): Promise<void> {
     const program = peer.run?.program
     if (!program) return
     const write = `w${++this.#writes}`

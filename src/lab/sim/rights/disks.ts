@@ -1,5 +1,5 @@
-// What the simulated disks hold of the private folder, as somebody sees it who has every machine's keys.
-// A block that was seen once is remembered, so garbage collection hides nothing.
+// Finds the private folder's blocks on the simulated disks, and decrypts them with the keys of all machines. Blocks are
+// remembered once seen, so garbage collection cannot hide a leak.
 import type { CID } from 'multiformats/cid'
 import { isSealed, keyOfBlock } from '../../../core/block.ts'
 import { type FolderKey, keyIdIn, plainCid, reveal, secretIn } from '../../../core/sealed.ts'
@@ -11,13 +11,15 @@ import { simulatedEnvelopes } from '../proofs.ts'
 export interface PlainBlock {
   readonly cid: CID
   readonly bytes: Uint8Array
-  /** By machine, the hidden and sealed names under which it has been seen there. */
+  /**
+   * By machine, the CIDs under which it has stored the block, as plaintext or as ciphertext. Both differ from `cid`.
+   */
   readonly names: Map<Peer, CID[]>
   /** The IDs of the keys with which some disk has had it encrypted. */
   readonly keyIds: Set<string>
 }
 
-export class Disks {
+export class PrivateBlocks {
   /** By the multihash of the plaintext. */
   readonly blocks = new Map<string, PlainBlock>()
   readonly #peers: readonly Peer[]
@@ -28,7 +30,7 @@ export class Disks {
     this.#peers = peers
   }
 
-  /** All that any machine has had. */
+  /** Every ledger statement that any machine has had. */
   get statements(): Statement[] {
     return [...this.#statements.values()]
   }
@@ -37,7 +39,7 @@ export class Disks {
     for (const statement of statements) this.#statements.set(statement.id, statement)
   }
 
-  /** The keys that a machine could open if it had the statements of all machines. */
+  /** The folder keys that a machine could decrypt if it had the ledger statements of all machines. */
   ringOf(peer: Peer): KeyRing {
     const { ring } = this.#seenOn(peer)
     ring.read(this.statements)
@@ -48,7 +50,7 @@ export class Disks {
     return this.blocks.get(keyOfBlock(cid))
   }
 
-  /** The names under which a machine holds a block now. */
+  /** The CIDs under which a machine stores a block now. */
   namesOn(peer: Peer, cid: CID): CID[] {
     return (this.get(cid)?.names.get(peer) ?? []).filter((name) => peer.disk.blocks.holds(name))
   }

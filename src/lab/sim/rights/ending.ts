@@ -1,5 +1,6 @@
-// Judges a healed cluster: the ledgers agree, the readers have one state with every writer's changes, rejected edits are still on
-// their disks, and the copies that the status claims exist.
+// Checks the rights workload after the faults have ended: the ledgers agree, the readers have one state with every
+// writer's changes, edits made without write access are still on their authors' disks, and the copies that the status
+// reports exist.
 import type { CID } from 'multiformats/cid'
 import { isSealed, sha256 } from '../../../core/block.ts'
 import { type FolderKey, sealedCid } from '../../../core/sealed.ts'
@@ -42,17 +43,20 @@ export class RightsEnding {
   }
 
   async judge(): Promise<void> {
-    this.#deps.witness.look()
-    this.#rejectedEdits()
+    this.#deps.witness.observe()
+    this.#checkRejectedEdits()
     const members = this.#members()
-    if (members) await this.#folder(members)
+    if (members) await this.#checkFolder(members)
   }
 
   #check(checker: keyof typeof checkers, isKept: boolean, sentence: () => string): boolean {
     return this.#judged.check(checkers[checker], isKept, sentence)
   }
 
-  /** The machines that are admitted, if they agree on that. A machine that all others have forgotten need not know it. */
+  /**
+   * The admitted machines, or undefined if their ledgers differ. A machine that all others have forgotten is left out,
+   * since it may never learn of that.
+   */
   #members(): Peer[] | undefined {
     const { peers } = this.#deps.cluster
     const ledgerOf = (peer: Peer) => programOf(peer).components.ledger
@@ -75,7 +79,7 @@ export class RightsEnding {
     return members
   }
 
-  #rejectedEdits(): void {
+  #checkRejectedEdits(): void {
     const { witness, machines } = this.#deps
     for (const { name, author, block, isRejected, isOnDisk, isReplaced } of witness.writes) {
       if (!isRejected || !isOnDisk || isReplaced) continue
@@ -84,7 +88,7 @@ export class RightsEnding {
     }
   }
 
-  async #folder(members: readonly Peer[]): Promise<void> {
+  async #checkFolder(members: readonly Peer[]): Promise<void> {
     const readers = members.filter((peer) => programOf(peer).levelOf() !== 'none' && !this.#keepsRejected(peer))
     const writers = readers.filter((peer) => programOf(peer).levelOf() === 'write')
     // An admin can forget the last writer, or make it a storage machine.
@@ -96,9 +100,9 @@ export class RightsEnding {
     if (!this.#check('same', isSame, roots)) return
     const { cid: root, state } = folderAt(writers[0]!)!.state
     const files = await this.#dags.filesOf(state.top)
-    this.#writes(writers, files)
-    for (const peer of readers) this.#directory(peer, files)
-    await Promise.all(readers.map((peer) => this.#versions(peer, files)))
+    this.#checkWrites(writers, files)
+    for (const peer of readers) this.#checkDirectory(peer, files)
+    await Promise.all(readers.map((peer) => this.#checkVersions(peer, files)))
     const keys = this.#deps.witness.disks.keys()
     const copies = (root ? this.#dags.blocksOf(root) : []).map((cid) => ({
       cid,
@@ -112,7 +116,7 @@ export class RightsEnding {
       const { folders } = programOf(peer).peer
       const [status] = await Array.fromAsync(folders.status(privateFolder.name))
       const [{ state: said, why, behind }, replication] = [status!, status!.replication!]
-      // As with any receive-only directory, a file that was changed there counts as missing.
+      // On a read-only machine, a file that its user has changed counts as missing. That is no sync failure.
       const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
       const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
       const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
@@ -135,7 +139,10 @@ export class RightsEnding {
     }
   }
 
-  /** A read-only machine without a directory keeps its own rejected writes in its state, and must have everything else. */
+  /**
+   * True for a read-only machine without a directory whose state is the shared state plus its own rejected writes. Its
+   * state may differ from that of the other readers.
+   */
   #keepsRejected(peer: Peer): boolean {
     const { cluster, machines } = this.#deps
     const own = folderAt(peer)?.state.state
@@ -147,7 +154,7 @@ export class RightsEnding {
     return shared !== undefined && includes(own, shared) && [...own.vector].some(isRejected)
   }
 
-  #writes(writers: readonly Peer[], files: readonly FileEntry[]): void {
+  #checkWrites(writers: readonly Peer[], files: readonly FileEntry[]): void {
     const { witness, machines } = this.#deps
     for (const {
       name,
@@ -161,7 +168,7 @@ export class RightsEnding {
       wasInterrupted,
     } of witness.writes) {
       const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
-      // Only the files of a read-only machine outlast the rejection of its changes, and not their versions.
+      // When a read-only machine's changes are rejected, its current files survive, but their earlier versions do not.
       if (!isOwed || mayBePurged || (isReplaced && wasInterrupted) || !writers.includes(author)) continue
       this.#check(
         'kept',
@@ -171,8 +178,8 @@ export class RightsEnding {
     }
   }
 
-  /** A machine that only reads keeps its own changes. */
-  #directory(peer: Peer, files: readonly FileEntry[]): void {
+  /** Checks that the directory has all current files. Skips a read-only machine that keeps local changes to them. */
+  #checkDirectory(peer: Peer, files: readonly FileEntry[]): void {
     const { role, disk } = this.#deps.machines.get(peer.name)
     if (
       !hasDirectory(role) ||
@@ -186,13 +193,13 @@ export class RightsEnding {
       this.#check('written', present.has(cid.toString()), () => `${peer.name} lacks ${path}`)
   }
 
-  async #versions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
+  async #checkVersions(peer: Peer, files: readonly FileEntry[]): Promise<void> {
     if (files.length === 0) return
     const failure = await programOf(peer).readAll(privateFolder, files)
     this.#check('readable', failure === undefined, () => `${peer.name}: ${failure}`)
   }
 
-  /** Those that store the ciphertext, or the plaintext and can make the ciphertext from it. */
+  /** The members that store a block's ciphertext, or store its plaintext and can encrypt it again. */
   #holders(members: readonly Peer[], cid: CID, keys: readonly FolderKey[]): Peer[] {
     const { disks } = this.#deps.witness
     const plain = disks.get(cid)?.bytes

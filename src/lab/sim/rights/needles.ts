@@ -1,11 +1,12 @@
-// Searches bytes for many strings at once: marks in names and contents, and hashes in the forms in which they are written.
+// Searches bytes for many patterns at once, to detect leaks. The patterns are markers from file names and contents, and
+// hashes in their usual encodings.
 import { plainCid } from '../../../core/sealed.ts'
 
 const filterBits = 20
 const slotOf = (window: number): number => Math.imul(window, 0x9e3779b1) >>> (32 - filterBits)
 
 export class Needles<T> {
-  /** By their first four bytes. */
+  /** The patterns, by their first four bytes. */
   readonly #all = new Map<number, { bytes: Buffer; meaning: T }[]>()
   readonly #filter = new Uint8Array(2 ** filterBits)
 
@@ -13,7 +14,7 @@ export class Needles<T> {
     return this.#all.size === 0
   }
 
-  /** At least four bytes. */
+  /** `needle` must have at least four bytes. `find` returns `meaning` for each match. */
   add(needle: string | Uint8Array, meaning: T): void {
     const bytes = Buffer.from(needle)
     const window = bytes.readInt32BE(0)
@@ -21,7 +22,7 @@ export class Needles<T> {
     this.#all.set(window, [...(this.#all.get(window) ?? []), { bytes, meaning }])
   }
 
-  /** A SHA-256 as bytes, in hex, in base64url, and in a CID of any codec. */
+  /** Adds a SHA-256 digest as raw bytes, in hex, in base64url, and as it appears in a CID of any codec. */
   addDigest(digest: Uint8Array, meaning: T): void {
     const bytes = Buffer.from(digest)
     const inCid = plainCid(digest).toString().slice(8)

@@ -1,19 +1,19 @@
-// Checks secrecy and revocations, from the disks and the messages. It notes what each writer's ledger said at each write, because
-// a revocation binds a machine from the moment at which it hears of it.
+// Checks secrecy and revocations by inspecting disks and messages. It records the author's ledger at each write,
+// because a machine must honor a revocation only once it has received it.
 import { type Block, isSealed } from '../../../core/block.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
 import type { Statement } from '../../../network/rights/statement.ts'
-import type { Machines } from '../peer/machines.ts'
+import type { FolderMachines } from '../peer/machines.ts'
 import type { Peer } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
-import { bytesOn, Disks } from './disks.ts'
+import { bytesOn, PrivateBlocks } from './disks.ts'
 import { Needles } from './needles.ts'
 
-/** Every name and every content of the private folder contains the first, and some plain content the second. */
+/** Markers for detecting leaks. All private names and contents contain the first; some plain ones, the second. */
 export const marks = { private: 'Confidential', plain: 'MembersOnly' } as const
 
-/** One content that a user has written into the private folder. */
+/** One write of a file in the private folder. */
 export interface Write {
   readonly name: string
   readonly path: string
@@ -21,13 +21,13 @@ export interface Write {
   readonly block: Block
   readonly author: Peer
   readonly isOnDisk: boolean
-  /** The IDs of the statements that its author had. */
+  /** The IDs of the ledger statements that its author had. */
   readonly known: ReadonlySet<string>
-  /** Machines that were no readers for its author, and have not been given access since. */
+  /** Machines that had no access according to the author's ledger, and have not been granted any since. */
   readonly barred: Set<Peer>
-  /** Its author knew that it was no writer, and has not been one since. */
+  /** The author knew that it lacked write access, and has not had it since. */
   isRejected: boolean
-  /** Its author has been read-only since. */
+  /** The author has been read-only at some time after the write. */
   wasInterrupted: boolean
   isAcknowledged: boolean
   /** Its author's user has overwritten or deleted it. */
@@ -48,23 +48,23 @@ const checkers = {
 } as const
 
 export class Witness {
-  readonly disks: Disks
+  readonly disks: PrivateBlocks
   readonly writes: Write[] = []
   readonly plain = new Needles<string>()
-  /** What no machine may store or send. */
+  /** Secrets that no machine may store or send. */
   readonly unkept = new Needles<string>()
   readonly #messages: { to: Peer; bytes: Uint8Array }[] = []
   readonly #cluster: Stage['cluster']
   readonly #storage: Stage['storage']
-  readonly #machines: Machines
+  readonly #machines: FolderMachines
   readonly #judged: Stage['judged']
 
-  constructor({ cluster, storage, judged }: Stage, machines: Machines) {
+  constructor({ cluster, storage, judged }: Stage, machines: FolderMachines) {
     this.#storage = storage
     this.#cluster = cluster
     this.#machines = machines
     this.#judged = judged
-    this.disks = new Disks(cluster.peers)
+    this.disks = new PrivateBlocks(cluster.peers)
     this.plain.add(marks.plain, 'a plain name or content')
     for (const checker of Object.values(checkers)) if (checker !== checkers.unkept) judged.add(checker, 0)
   }
@@ -73,7 +73,7 @@ export class Witness {
     to.machine.tap = (bytes) => void this.#messages.push({ to, bytes: bytes.slice() })
   }
 
-  /** Called just before the write. */
+  /** Records a write with what its author knows about access. Call this just before the write. */
   add(author: Peer, written: Pick<Write, 'name' | 'path' | 'text' | 'block' | 'isOnDisk'>): Write {
     const program = author.run!.program!
     const write: Write = {
@@ -89,8 +89,8 @@ export class Witness {
     return write
   }
 
-  /** Called at each start of a machine, and with each change of its ledger. */
-  heard(peer: Peer, ledger: Ledger): void {
+  /** Updates who may have each write. Called at each start of a machine, and with each change of its ledger. */
+  onLedgerChange(peer: Peer, ledger: Ledger): void {
     const [all, { state }] = [ledger.all(), ledger]
     const [ids, [folder = '']] = [new Set(all.map(({ id }) => id)), state.folders.keys()]
     this.disks.learn(all)
@@ -106,12 +106,12 @@ export class Witness {
   }
 
   /** Checks revocations against what the disks have now. */
-  look(): void {
+  observe(): void {
     this.disks.update()
     const trees = new Map(
       this.#cluster.peers.map((peer) => [peer, new Set(this.#machines.get(peer.name).disk.tree.values())]),
     )
-    const rings = new Map(this.#formerReaders().map((peer) => [peer, this.disks.ringOf(peer)]))
+    const rings = new Map(this.#readersEver().map((peer) => [peer, this.disks.ringOf(peer)]))
     for (const { name, block, author, barred, isRejected } of this.writes) {
       const stored = this.disks.get(block.cid)
       const inFile = (peer: Peer): boolean => trees.get(peer)!.has(block.cid.toString())
@@ -134,11 +134,11 @@ export class Witness {
 
   /** Searches all messages so far, and the stores as they are now. */
   search(): void {
-    this.look()
+    this.observe()
     const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
     for (const { to, bytes } of this.#messages)
       if (this.#storage.has(to)) this.#search('storage', this.plain, `a message to ${to.name}`, bytes)
-    const readers = this.#formerReaders()
+    const readers = this.#readersEver()
     for (const peer of this.#cluster.peers.filter((one) => !readers.includes(one) || !this.unkept.isEmpty))
       for (const [where, bytes] of bytesOn(peer)) {
         if (!readers.includes(peer)) this.#search('outsiders', hidden, `${peer.name}: ${where}`, bytes)
@@ -147,12 +147,12 @@ export class Witness {
       }
   }
 
-  /** Returns what it has searched for of the private folder. */
+  /** Searches messages for leaks, and returns the patterns that identify the private folder's content. */
   searchSent(messages: readonly [where: string, bytes: Uint8Array][]): Needles<string> {
     const hidden = new Needles<string>()
     hidden.add(marks.private, 'a private name or content')
     for (const { name, block } of this.writes) hidden.addDigest(block.cid.multihash.digest, `the hash of ${name}`)
-    // A plain folder may have an empty directory too.
+    // The hash of the empty directory is not a leak, since a plain folder may have one too.
     for (const { cid, bytes } of this.disks.blocks.values())
       if (!emptyDirectory.equals(bytes)) hidden.addDigest(cid.multihash.digest, `the hash of ${cid}`)
     for (const [where, bytes] of messages) {
@@ -167,8 +167,8 @@ export class Witness {
     this.#check(checker, found === undefined, `${found} is in ${where}`)
   }
 
-  /** Present readers included. */
-  #formerReaders(): Peer[] {
+  /** Every machine that has ever had access, including the current readers. */
+  #readersEver(): Peer[] {
     const { statements } = this.disks
     const admits = ({ author, content }: Statement, { peer }: Peer): boolean =>
       content.kind === 'share'
@@ -177,7 +177,7 @@ export class Witness {
     return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
   }
 
-  /** A grant gives access to the whole history, also one of which the author of a write had not heard. */
+  /** Removes machines from `barred` that have a grant unknown to the author, since a grant covers the whole history. */
   #excuseGrants({ known, barred }: Write): void {
     for (const { id, content } of this.disks.statements)
       if (content.kind === 'access' && isGrant(content) && !known.has(id))

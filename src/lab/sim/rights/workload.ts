@@ -1,9 +1,9 @@
-// Users of a private folder and of plain content, and those who change their rights. Everybody also tries what it may not do,
-// and some changes are made against each other on the two sides of a partition.
+// Users who write to a private folder and add plain content, while roles and access rights change. They also attempt
+// forbidden operations, and make conflicting changes on the two sides of a partition.
 import { Block, codecs } from '../../../core/block.ts'
 import type { Role } from '../../../core/rights.ts'
 import type { Components } from '../../../peer/node/assemble.ts'
-import { hasDirectory, isLean, Machines } from '../peer/machines.ts'
+import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
 import { type FolderSpec, type Level, type Peer, programOf, streamOf } from '../peer/program.ts'
 import { dayMs, type Shape, type Stage } from '../peer/stage.ts'
 import { addStorageMachines } from '../peer/storage-machines.ts'
@@ -18,7 +18,7 @@ const pathOf = (short: string): string => short.replace(/[^/]+/g, (name) => `${m
 
 export class RightsWorkload implements Workload {
   readonly stage: Stage
-  readonly machines: Machines
+  readonly machines: FolderMachines
   readonly witness: Witness
   readonly #options: NonNullable<Shape['rights']>
   /** A member to which nobody grants access. */
@@ -30,7 +30,7 @@ export class RightsWorkload implements Workload {
     this.stage = stage
     this.#options = options
     const roles = ['whole', 'whole', 'whole', 'lean', 'bare'] as const
-    this.machines = new Machines(fork(stage.random), { folder: privateFolder, roles })
+    this.machines = new FolderMachines(fork(stage.random), { folder: privateFolder, roles })
     this.witness = new Witness(stage, this.machines)
   }
 
@@ -49,16 +49,16 @@ export class RightsWorkload implements Workload {
   started(peer: Peer, { ledger }: Components): void {
     const { random, cluster } = this.stage
     this.witness.tap(peer)
-    this.witness.heard(peer, ledger)
+    this.witness.onLedgerChange(peer, ledger)
     ledger.onChange(() => {
-      this.witness.heard(peer, ledger)
+      this.witness.onLedgerChange(peer, ledger)
       // An edit just after a change of rights is the likeliest to slip through.
       if (this.stage.users.isWorking && random.unit() < 0.12) cluster.time.schedule(0, () => this.edit(peer))
     })
   }
 
-  look(members: readonly Peer[]): void {
-    this.witness.look()
+  observe(members: readonly Peer[]): void {
+    this.witness.observe()
     this.machines.open(members.filter((peer) => programOf(peer).levelOf() !== 'none'))
   }
 
@@ -68,11 +68,11 @@ export class RightsWorkload implements Workload {
     if (users.length === 0) return
     const [peer, roll] = [pick(random, users), random.unit()]
     if (roll < 0.55) this.edit(peer)
-    else if (roll < 0.72) this.#changeAccess(this.#mostly(users, isWriter))
-    else if (roll < 0.79) this.#changeRole(this.#mostly(users, isAdmin))
+    else if (roll < 0.72) this.#changeAccess(this.#pickPreferring(users, isWriter))
+    else if (roll < 0.79) this.#changeRole(this.#pickPreferring(users, isAdmin))
     else if (roll < 0.82) this.#dispute(users)
-    else if (roll < 0.83) this.#forget(this.#mostly(users, isAdmin), pick(random, cluster.peers))
-    else if (roll < 0.86) this.#purge(this.#mostly(users, isAdmin))
+    else if (roll < 0.83) this.#forget(this.#pickPreferring(users, isAdmin), pick(random, cluster.peers))
+    else if (roll < 0.86) this.#purge(this.#pickPreferring(users, isAdmin))
     else if (roll < 0.92) void this.#addPlain(peer, pick(random, ['file', 'pin', 'name'] as const))
     else {
       const any = pick(random, awake)
@@ -81,14 +81,14 @@ export class RightsWorkload implements Workload {
     }
   }
 
-  /** One change of the private folder, if the machine has it open. */
+  /** Makes one random change to the private folder, if the machine has it open. */
   edit(peer: Peer): void {
     const [{ random, users }, { machines, witness }] = [this.stage, this]
     const { role, disk } = machines.get(peer.name)
     if (!peer.run?.program?.folderOf(privateFolder) || peer.run.clock.asleep) return
     const name = `s${witness.writes.length + 1}`
     const [roll, isOnDisk] = [random.unit(), hasDirectory(role) && random.unit() < 0.85]
-    // On a lean disk an edit could destroy the only copy of a version.
+    // Lean machines always write to a new path, since overwriting could destroy the only copy of a version.
     const short = roll < 0.5 || (isOnDisk && isLean(role)) ? name : pick(random, commonPaths)
     const path = pathOf(short)
     const replaced = isOnDisk ? disk.tree.get(path) : undefined
@@ -132,7 +132,10 @@ export class RightsWorkload implements Workload {
     )
   }
 
-  /** The name of a folder that was never granted is not known here. Typed nevertheless, it is looked up as a plain folder. */
+  /**
+   * Runs an operation only if the machine knows the private folder. Otherwise the machine would ask others for a plain
+   * folder of that name, which would reveal the name.
+   */
   async #inPrivate(...[peer, what, work]: Parameters<Stage['users']['call']>): Promise<boolean> {
     const isKnown = peer.run!.program!.online.folders!.private.all().length > 0
     return isKnown && (await this.stage.users.call(peer, what, work))
@@ -142,7 +145,7 @@ export class RightsWorkload implements Workload {
     return pick(this.stage.random, this.#options.expels ? [...roles, 'storage'] : roles)
   }
 
-  #mostly(peers: readonly Peer[], isFit: (peer: Peer) => boolean): Peer {
+  #pickPreferring(peers: readonly Peer[], isFit: (peer: Peer) => boolean): Peer {
     const { random } = this.stage
     const fit = peers.filter(isFit)
     return pick(random, fit.length > 0 && random.unit() < 0.9 ? fit : peers)
@@ -151,7 +154,7 @@ export class RightsWorkload implements Workload {
   #changeAccess(peer: Peer): void {
     const { random, storage } = this.stage
     const others = this.stage.cluster.peers.filter((other) => other !== this.#outsider)
-    const other = this.#mostly(others, (one) => one !== peer && !storage.has(one))
+    const other = this.#pickPreferring(others, (one) => one !== peer && !storage.has(one))
     const now = peer.run!.program!.levelOf(other.peer)
     const levels = (['write', 'write', 'read', 'none'] as const).filter((level) => level !== now)
     void this.#setAccess(peer, other, pick(random, levels))
@@ -166,7 +169,7 @@ export class RightsWorkload implements Workload {
     void this.#assign(peer, other, this.#roleAmong(['admin', 'admin', 'member', 'member']))
   }
 
-  /** Two admins or two writers take each other's rights while they are apart. */
+  /** Two admins or two writers revoke each other's rights during a partition. */
   #dispute(users: readonly Peer[]): void {
     const { random, history } = this.stage
     const isAboutRoles = random.unit() < 0.5
@@ -197,7 +200,7 @@ export class RightsWorkload implements Workload {
     }
   }
 
-  /** The forgotten machine keeps running. */
+  /** Has `peer` forget `other`, which keeps running. Skipped after an earlier attempt, unless `isRepeatable`. */
   #forget(peer: Peer, other: Peer, { isRepeatable = false } = {}): void {
     if (!this.#options.expels || peer === other || (this.#hasForgotten && !isRepeatable)) return
     this.#hasForgotten = true

@@ -1,20 +1,21 @@
-// How evenly the ring spreads a million names and pins, and what changes hands when somebody joins or is lost. This is the real
-// ring of a cluster with so many members, asked about every partition; nothing runs.
+// Computes how evenly the ring distributes records, and how many copies move when a member joins or is lost. It queries
+// the real ring for every partition of the key space, without running any peers.
 import { base58btc } from 'multiformats/bases/base58'
 import { type Random, seededRandom } from '../../../base/random.ts'
+import { placementLimits } from '../../../content/placement/limits.ts'
+import { movesBetween, type Ring, ringOf, viewOf } from '../../../content/placement/ring.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
-import { limits, partitionCount } from '../../../core/limits.ts'
+import { partitionCount } from '../../../core/limits.ts'
 import type { RingMember, View } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { movesBetween, type Ring, ringOf, viewOf } from '../../../content/placement/ring.ts'
 
 export interface Balance {
   members: number
   names: number
-  /** Records that a member keeps on average, and the greatest number over that. */
+  /** The mean number of records per member, and the ratio of the maximum to that mean. */
   records: number
   greatest: number
-  /** Parts of all copies that are made anew when one more member joins, and when one is lost: 1/members is the least. */
+  /** The fractions of all copies that move when one member joins or is lost. The optimum is 1/members. */
   movedByJoin: number
   movedByLoss: number
 }
@@ -23,14 +24,14 @@ const zones = 5
 const capacity = 100e9
 const copies = 3
 
-/** How many of so many names lie in each partition. */
+/** Generates `names` names, and counts how many fall into each partition. */
 export function spreadNames(names: number): Uint32Array {
   const perPartition = new Uint32Array(partitionCount)
   for (let name = 0; name < names; name++) perPartition[partitionOf(`name ${name}`)]!++
   return perPartition
 }
 
-/** At least 2 members: the last of them joins, and the first is lost. */
+/** Needs at least 2 members. Measures the join of the last one, and the loss of the first. */
 export function balanceOf(
   members: number,
   { perPartition, seed }: { perPartition: Uint32Array; seed: number },
@@ -53,19 +54,19 @@ export function balanceOf(
   }
 }
 
-/** What a new member takes over if each thing is on the machine with the number of its hash modulo the number of machines. */
+/** For comparison, the fraction of keys that a join would move if they were placed by `hash % members`. */
 export function movedByModulo(members: number): number {
   return 1 - 1 / members
 }
 
-/** The greatest load over the mean, if each of 100 members had so many places on the ring. */
+/** The ratio of the highest load to the mean, for 100 members with `tokens` virtual nodes each. */
 export function loadByTokens(tokens: number, seed: number): number {
   const random = seededRandom(seed)
-  // Capacity is what gives places.
+  // A member's capacity determines its number of tokens.
   const members = Array.from({ length: 100 }, (_, index) => ({
     ...newMember(random, index),
     zone: 'one',
-    capacity: tokens * limits.tokenCapacityBytes,
+    capacity: tokens * placementLimits.tokenCapacityBytes,
   }))
   const ring = ringOf(viewOf(members))
   return Math.max(...members.map(({ peer }) => ring.share(peer))) * members.length

@@ -1,17 +1,17 @@
-// The ports of a real coordinator without data, disks or a network. Members answer at once, and a record is stored as soon as it is
-// written. Messages are encoded as for a connection.
+// Stub ports that run a real pin coordinator without data, disks or a network. Members respond immediately, and records
+// are stored as soon as they are written. Messages use the real wire encoding.
 import type { Clock } from '../../../base/clock.ts'
 import { silentLog } from '../../../base/log.ts'
-import type { Member, View } from '../../../core/member.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import type { Calls, Membership } from '../../../core/ports.ts'
 import { ClusterTime } from '../../../content/pins/cluster-time.ts'
 import type { CoordinatorDeps } from '../../../content/pins/coordinator/coordinator.ts'
 import { type Answer, answers, type Request, requests } from '../../../content/pins/messages.ts'
-import { Peers } from '../../../content/pins/peers.ts'
+import { PinClient } from '../../../content/pins/peers.ts'
 import type { PinRecords } from '../../../content/pins/ports.ts'
 import { Presence } from '../../../content/pins/presence.ts'
 import { memoryTable } from '../../../content/store/memory.ts'
+import type { Member, View } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Calls, Membership } from '../../../core/ports.ts'
 
 interface Surroundings {
   clock: Clock
@@ -19,7 +19,7 @@ interface Surroundings {
   view: () => View
   answer: (request: Request) => Answer
   write: (key: string, value: Uint8Array) => void
-  /** Gets the bytes of each request and its answer. */
+  /** Called with the combined size of each request and its response. */
   onCall: (bytes: number) => void
 }
 
@@ -58,7 +58,7 @@ export function coordinatorPorts(
     watch: () => () => {},
   }
   const time = new ClusterTime(clock)
-  const peers = new Peers({ self, time, calls: () => calls, local: async (request) => answer(request) })
+  const peers = new PinClient({ self, time, calls: () => calls, local: async (request) => answer(request) })
   const presence = new Presence({ membership, table: memoryTable(), clock }, { graceMs: 0 })
   const upgrades = { isOutdated: () => false, outdatedCount: 0, pending: () => [] }
   const passed = { expiredBeforeMs: (periodMs: number) => clock.nowMs() - periodMs }
@@ -76,7 +76,7 @@ export function coordinatorPorts(
   }
 }
 
-/** The answer of a member that holds whatever it is asked to. */
+/** The response of a member that reports every requested pin as held. */
 export function heldAnswer(request: Request, clock: Clock, doneBytes: number, root?: string): Answer {
   const head = { nowMs: Math.round(clock.nowMs()), usedBytes: 0 }
   if (request.kind !== 'hold')

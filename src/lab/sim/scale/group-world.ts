@@ -1,22 +1,22 @@
-// A cluster of real drivers for very many groups, without data, disks or a network. Members hold whatever they are asked to,
-// and a record reaches its driver as soon as it is written. Messages are counted.
+// A cluster of real coordinators for very many groups, without data, disks or a network. Members accept every request
+// to hold a group, and a record reaches its coordinator as soon as it is written. Message bytes are counted.
 import type { Clock } from '../../../base/clock.ts'
-import { partitionOf } from '../../../core/keyspace.ts'
-import type { Member, View } from '../../../core/member.ts'
-import type { PeerId } from '../../../core/peer.ts'
 import { Coordinator, type CoordinatorDeps } from '../../../content/pins/coordinator/coordinator.ts'
 import { noteAuditPassed } from '../../../content/pins/coordinator/tracked-pin.ts'
 import type { Answer, Request } from '../../../content/pins/messages.ts'
 import { ringOf, viewOf } from '../../../content/placement/ring.ts'
+import { partitionOf } from '../../../core/keyspace.ts'
+import type { Member, View } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { coordinatorPorts } from './coordinator-ports.ts'
 
 export const copies = 3
 
-export type Driving = CoordinatorDeps & { coordinator: Coordinator }
+export type CoordinatorWithPorts = CoordinatorDeps & { coordinator: Coordinator }
 
 export class GroupWorld {
   readonly records = new Map<string, Uint8Array>()
-  readonly driving = new Map<PeerId, Driving>()
+  readonly coordinators = new Map<PeerId, CoordinatorWithPorts>()
   /** Bytes of all requests and answers. */
   messageBytes = 0
   readonly #clock: Clock
@@ -29,7 +29,7 @@ export class GroupWorld {
     this.#answer = answer
     this.#members = new Map(members.map((member) => [member.peer, member]))
     this.#view = viewOf(members)
-    for (const { peer } of members) this.driving.set(peer, this.#drivingAt(peer))
+    for (const { peer } of members) this.coordinators.set(peer, this.#coordinatorAt(peer))
   }
 
   ownersOf(key: string): readonly PeerId[] {
@@ -38,23 +38,23 @@ export class GroupWorld {
 
   write(key: string, value: Uint8Array): void {
     this.records.set(key, value)
-    this.driving
+    this.coordinators
       .get(this.ownersOf(key)[0]!)!
       .coordinator.follow({ key, siblings: [{ value }], context: 'of one writer' })
   }
 
-  /** Its groups pass to other drivers. */
+  /** Removes a member, and passes the groups that it coordinated to other coordinators. */
   forget(peer: PeerId): void {
-    const keys = Array.from(this.driving.get(peer)!.coordinator.coordinated(), ({ key }) => key)
+    const keys = Array.from(this.coordinators.get(peer)!.coordinator.coordinated(), ({ key }) => key)
     this.#members.delete(peer)
-    this.driving.delete(peer)
+    this.coordinators.delete(peer)
     this.#view = viewOf([...this.#members.values()])
     for (const key of keys) this.write(key, this.records.get(key)!)
   }
 
-  /** Runs all drivers until nothing is left to do. Every first proof succeeds. */
+  /** Runs all coordinators until they are idle. Each new copy passes its first audit at once. */
   async settle(signal: AbortSignal): Promise<void> {
-    for (const { coordinator } of this.driving.values())
+    for (const { coordinator } of this.coordinators.values())
       for (let isBusy = true; isBusy; ) {
         signal.throwIfAborted()
         isBusy = (await coordinator.step(signal)).next !== 'later'
@@ -66,7 +66,7 @@ export class GroupWorld {
       }
   }
 
-  #drivingAt(self: PeerId): Driving {
+  #coordinatorAt(self: PeerId): CoordinatorWithPorts {
     const ports = coordinatorPorts(self, {
       clock: this.#clock,
       members: this.#members,

@@ -1,14 +1,9 @@
-// What planning, audits and metadata cost for content of very many full groups. Drivers, the auditor, manifests and the block
-// index are the real ones. All groups share one manifest, and a short block stands in for each block of 1 MiB.
+// Measures the cost of planning, audits and metadata for very many full groups. It uses the real coordinators, auditor,
+// manifests and block index. All groups share one manifest, and a short block stands in for each block of 1 MiB.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
 import { silentLog } from '../../../base/log.ts'
 import { type Random, seededRandom } from '../../../base/random.ts'
-import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
-import { BlockIndex } from '../../../core/block-index.ts'
-import type { Member } from '../../../core/member.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import type { Fetcher, FetchSession } from '../../../core/ports.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { type AuditDeps, AuditWorker } from '../../../content/pins/audit.ts'
 import { prefixOfSet } from '../../../content/pins/group-keys.ts'
@@ -17,6 +12,11 @@ import { type Built, buildManifest, entryOf, noContents } from '../../../content
 import type { Answer, Request } from '../../../content/pins/messages.ts'
 import { decodePinOf, encodePin, type GroupPin } from '../../../content/pins/pin.ts'
 import { proofOf } from '../../../content/pins/proof.ts'
+import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { BlockIndex } from '../../../core/block-index.ts'
+import type { Member } from '../../../core/member.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Fetcher, FetchSession } from '../../../core/ports.ts'
 import { startWallMs } from '../clock.ts'
 import { newMember } from './balance.ts'
 import { heldAnswer } from './coordinator-ports.ts'
@@ -30,23 +30,23 @@ export interface GroupsOptions {
   gauge: { cpuMs: () => number; memoryBytes: () => number }
 }
 
-/** Figures "per member" are means. */
+/** `audit`, `recordBytes` and `manifestBytes` are per member. */
 export interface GroupsCost {
   groups: number
   members: number
   contentBytes: number
-  /** Of all drivers together: placing every group, and replacing the copies of one member. */
+  /** Total CPU time of all coordinators to place every group, and to replace the copies of one member. */
   planCpuSeconds: number
   replanCpuSeconds: number
-  /** The most that a member holds, over the mean. */
+  /** The ratio of the fullest member's load to the mean. */
   fullest: number
-  /** `lostCopies` were on the lost member; `newCopies` are made, by `targets` members, of which one makes `mostCopies`. */
+  /** The lost member had `lostCopies`. `targets` members make `newCopies`, and the busiest makes `mostCopies`. */
   repair: { lostCopies: number; newCopies: number; targets: number; sources: number; mostCopies: number }
-  /** Per member and day: samples that it reads from its disk or fetches, blocks that it reads for others' audits, and all other messages. */
+  /** Bytes per member and day: samples for its own audits, reads for the audits of others, and all other messages. */
   audit: { sampledBytes: number; readBytes: number; messageBytes: number }
   recordBytes: number
   manifestBytes: number
-  /** For a machine that has all of it open as one folder. */
+  /** The metadata of a machine that has all the content open as one folder. */
   folder: { manifestBytes: number; indexBytes: number }
 }
 
@@ -56,7 +56,7 @@ const setId = 'pin.0123456789abcdef'
 /** The members are filled to this share of their capacity. */
 const fill = 0.75
 const dayMs = 86_400_000
-/** The index is measured with this many blocks and scaled: its size doubles in steps. */
+/** The index is measured with at most this many blocks, and scaled by a power of two, since it grows by doubling. */
 const indexedMost = 1_000_000
 
 export async function simulateGroups({ groups, members, seed, signal, gauge }: GroupsOptions): Promise<GroupsCost> {
@@ -104,7 +104,7 @@ export async function simulateGroups({ groups, members, seed, signal, gauge }: G
   }
 }
 
-/** Time passes only when it is told to, and no timer fires. */
+/** A clock that advances only through `elapsedMs`, and whose timers never fire. */
 class SteppedClock implements Clock {
   elapsedMs = 0
   nowMs = (): number => startWallMs + this.elapsedMs
@@ -137,7 +137,7 @@ function groupOf(
   return {
     cid: root.toString(),
     sizeBytes: groupLimits.bytesMax,
-    wishes: [{ id: '0123456789abcdef', by, copies, expiresMs: undefined, offload: false }],
+    pinRequests: [{ id: '0123456789abcdef', by, copies, expiresMs: undefined, offload: false }],
     ended: [],
     holders: [],
     group: { kind: 'data', ...counts, subject: root.toString(), set, placement },
@@ -175,14 +175,17 @@ function repairOf(
   }
 }
 
-/** Runs the driver and the auditor of the member that drives the median number of groups. */
+/** Runs one day of the coordinator and the auditor of the member that coordinates the median number of groups. */
 async function auditsOfDay(
   world: GroupWorld,
   { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },
 ): Promise<GroupsCost['audit']> {
-  const sized = Array.from(world.driving.values(), (one) => ({ one, size: [...one.coordinator.coordinated()].length }))
-  const { one: driving } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
-  const { coordinator, membership } = driving
+  const sized = Array.from(world.coordinators.values(), (one) => ({
+    one,
+    size: [...one.coordinator.coordinated()].length,
+  }))
+  const { one: ports } = sized.sort((a, b) => a.size - b.size)[sized.length >> 1]!
+  const { coordinator, membership } = ports
   const blocks = new Map([leaf, ...manifest.blocks].map((block) => [keyOfBlock(block.cid), block]))
   let [samples, sampledBytes] = [0, 0]
   const session = {
@@ -194,11 +197,11 @@ async function auditsOfDay(
     },
     [Symbol.asyncDispose]: async () => {},
   }
-  // An audit only gets single blocks, and asks of the holdings only whether a group is held here.
+  // Partial stubs suffice: an audit only fetches single blocks, and checks whether a group is held locally.
   const fetcher: Fetcher = { session: () => session as unknown as FetchSession }
   const get = (key: string) => ({ isHeld: coordinator.get(key)?.pin.holders.includes(membership.self) })
   const holdings = { get, ownPin: () => undefined } as unknown as AuditDeps['holdings']
-  const auditor = new AuditWorker({ ...driving, fetcher, holdings, linksOf, clock, random, log: silentLog })
+  const auditor = new AuditWorker({ ...ports, fetcher, holdings, linksOf, clock, random, log: silentLog })
   const bytesBefore = world.messageBytes
   for (const endMs = clock.elapsedMs + dayMs; clock.elapsedMs < endMs; ) {
     const result = await auditor.step(signal)
@@ -208,10 +211,10 @@ async function auditsOfDay(
   return { sampledBytes, readBytes: samples * copies * blockBytes, messageBytes: world.messageBytes - bytesBefore }
 }
 
-/** Halves the number of blocks until it is small enough to measure, which leaves the load of the table as it is. */
+/** Estimates the index's memory from a sample. Halving the number of blocks preserves the hash table's load factor. */
 function indexBytesOf(blocks: number, random: Random, gauge: GroupsOptions['gauge']): number {
   const scale = 2 ** Math.max(0, Math.ceil(Math.log2(blocks / indexedMost)))
-  // Buffers are released only after the collection that finds them.
+  // Measure twice, since buffers are freed only after the garbage collection that finds them unreachable.
   const keptBytes = (): number => Math.min(gauge.memoryBytes(), gauge.memoryBytes())
   const before = keptBytes()
   const index = new BlockIndex(random)

@@ -1,15 +1,15 @@
-// What a quorum is worth: one machine writes, some machines go away and others come back, and another one reads. Does it see what
-// was written? Each of the three owners of a record is away with the same chance, at both times by itself.
+// Estimates how often a read returns the latest write, for given quorum sizes. Each of a record's three owners is
+// offline with the same probability, independently at the time of the write and of the read.
 import { type Random, seededRandom } from '../../../base/random.ts'
 
 export interface Quorum {
-  /** Owners that must have written, and that must answer a read. */
+  /** The number of owners that must acknowledge a write, and that must answer a read. */
   write: number
   read: number
 }
 
 export interface Outcome {
-  /** Parts of 1: reads that were possible after a write that was, and those of them that gave the last value. */
+  /** `possible`: the fraction of trials that reach both quorums. `fresh`: the fraction of those that read the write. */
   possible: number
   fresh: number
 }
@@ -17,24 +17,24 @@ export interface Outcome {
 const owners = 3
 const tries = 20_000
 
-/** `away`: the chance that an owner is not there. */
+/** `away`: the probability that an owner is offline. */
 export function tryQuorum({ write, read }: Quorum, { away, seed }: { away: number; seed: number }): Outcome {
   const random = seededRandom(seed)
   let [possible, fresh] = [0, 0]
   for (let attempt = 0; attempt < tries; attempt++) {
-    const writers = there(random, away)
-    const readers = there(random, away)
+    const writers = onlineOwners(random, away)
+    const readers = onlineOwners(random, away)
     if (writers.length < write || readers.length < read) continue
     possible++
-    // The rest hears of it later: whoever asks at once can count on those only that have acknowledged.
+    // An immediate read can rely only on the owners that acknowledged. The others receive the write later.
     const written = writers.slice(0, write)
     if (readers.slice(0, read).some((owner) => written.includes(owner))) fresh++
   }
   return { possible: possible / tries, fresh: possible === 0 ? 1 : fresh / possible }
 }
 
-/** Those that are there, in the order in which they answer. */
-function there(random: Random, away: number): number[] {
+/** Picks the owners that are online, in the order in which they respond. */
+function onlineOwners(random: Random, away: number): number[] {
   const present: { owner: number; afterMs: number }[] = []
   for (let owner = 0; owner < owners; owner++) {
     const afterMs = random.unit()

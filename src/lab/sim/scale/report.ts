@@ -1,5 +1,5 @@
-// `sim scale` for people: a line for each size of the cluster, and the charts that explain how it stays even. Pure: figures in,
-// text and SVG out.
+// Formats the results of `sim scale`, without I/O: tables with one row per cluster size, and SVG charts of data
+// movement, load balance, quorums and traffic.
 import { table } from '../../../base/columns.ts'
 import { formatSize } from '../../../core/units.ts'
 import { lineChart } from '../charts/lines.ts'

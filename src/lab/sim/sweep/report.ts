@@ -1,5 +1,5 @@
-// `sim sweep` for people: what announcing costs by the number of CIDs, who would find them, and the same as charts. Pure: results
-// in, text and SVG out.
+// Formats the results of `sim sweep` as text and SVG charts, without I/O. They show the cost of announcing by the
+// number of CIDs, and how often searches find the records.
 import { table } from '../../../base/columns.ts'
 import { limits } from '../../../core/limits.ts'
 import { formatTime } from '../../../core/units.ts'
@@ -7,7 +7,7 @@ import { numeral } from '../charts/frame.ts'
 import { lineChart } from '../charts/lines.ts'
 import type { SweepResult } from './run.ts'
 
-/** The last of the results is the one that was followed. */
+/** Formats a table of all results, and a summary of the last, the only one that continues after its first sweep. */
 export function sweepLines(results: readonly SweepResult[]): string[] {
   const last = results.at(-1)!
   const rows = results.map(({ cids, servers, lookups, streams, firstSweepMs }) => [

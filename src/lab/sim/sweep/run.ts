@@ -1,6 +1,7 @@
-// `sim sweep`: the announcer itself, with its table on a real disk, tells thousands of simulated servers what it has, while these
-// come and go. It is killed in the middle of its first sweep and goes on. How many servers know of a root is followed through
-// two cycles, and now and then a new root comes in between.
+// `sim sweep`: the real announcer, with its table on a real disk, announces CIDs to thousands of simulated DHT servers
+// under churn. A sweep is one pass over all CIDs, and is repeated once per cycle. The announcer is stopped halfway
+// through its first sweep, and must resume. The following cycles track how many servers have the records of a sample of
+// the roots, and occasionally add a new root.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { silentLog } from '../../../base/log.ts'
@@ -9,10 +10,10 @@ import { WorkerLoop } from '../../../base/worker.ts'
 import { sha256Code } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Table } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
 import { formatSize } from '../../../core/units.ts'
-import { NodeError } from '../../../peer/home/errors.ts'
 import { type Announcer, openAnnouncer } from '../../../network/routing/announcer.ts'
+import { routingTimes } from '../../../network/routing/limits.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
 import { PeerClock, SimulatedTime } from '../clock.ts'
 import { overriding } from '../overriding.ts'
 import { fork } from '../random.ts'
@@ -21,9 +22,9 @@ import { isSampled, SweptServers } from './servers.ts'
 export interface SweepOptions {
   cids: number
   servers: number
-  /** The part of the servers that is replaced in a cycle. */
+  /** The fraction of servers that are replaced in a cycle. */
   replaced: number
-  /** Cycles that are followed after the first sweep. */
+  /** The number of announcement cycles after the first sweep. */
   cycles: number
   seed: number
   /** An empty table on a disk. */
@@ -39,15 +40,15 @@ export interface SweepResult {
   servers: number
   replaced: number
   seed: number
-  /** Of the first sweep, and of each cycle after it. */
+  /** Counts for the first sweep, then for each later cycle. */
   lookups: number[]
   streams: number[]
   /** Simulated time that the first sweep took. */
   firstSweepMs: number
   memoryBytesPerCid: number
-  /** From asking for a new root to be announced, while a sweep was running, to the first and the last of its servers. */
+  /** For each root added during a sweep, the time until the first and the last of its servers had the record. */
   newRoots: { firstMs: number; lastMs: number }[]
-  /** For the hours since a root was announced: how many of the 20 nearest servers have it. */
+  /** By hours since a root was announced, how many of the 20 nearest servers have its record. */
   holders: { hours: number; mean: number; least: number }[]
   searches: number
   found: number
@@ -64,10 +65,10 @@ export interface Room {
 }
 
 const serverBytes = 2_000
-/** Two rows in a table, and as much again while pages are rewritten. */
+/** Disk space per CID: two table rows, and as much again while pages are rewritten. */
 const cidBytes = 1_000
 
-/** Throws for what does not fit, before anything is done. */
+/** Throws if there are no CIDs or servers, or if the run would not fit in memory or on disk. */
 export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'servers'>, room: Room): void {
   if (cids < 1 || servers < 1)
     throw new NodeError('REQUEST_INVALID', 'a sweep needs at least 1 CID, and 1 server to tell of it')
@@ -84,26 +85,26 @@ export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'server
 }
 
 export async function simulateSweep(options: SweepOptions): Promise<SweepResult> {
-  const sweep = new Sweep(options)
+  const sweep = new SweepSimulation(options)
   await sweep.add(options.cids)
   await sweep.first()
   for (let cycle = 0; cycle < options.cycles; cycle++) await sweep.cycle()
   return await sweep.end()
 }
 
-class Sweep {
+class SweepSimulation {
   readonly #options: SweepOptions
   readonly #time = new SimulatedTime()
   readonly #clock = new PeerClock(this.#time)
   readonly #random: Random
   readonly #servers: SweptServers
   readonly #table: Table
-  /** Time must stand still while the table is writing. */
+  /** Pending writes to the real table. Simulated time must not advance until they finish. */
   readonly #writes = new Set<Promise<void>>()
   readonly #self: PeerId
   readonly #sample: Uint8Array[] = []
   readonly #result: SweepResult
-  /** By the hours since the last announcement. */
+  /** Statistics of the servers per sampled root, by hours since its last announcement. */
   readonly #holders = new Map<number, { sum: number; count: number; least: number }>()
   readonly #emptyBytes: number
   #announcer: Announcer | undefined
@@ -140,7 +141,7 @@ class Sweep {
     this.#options.say(`${count.toLocaleString('en')} roots wait to be announced`)
   }
 
-  /** The first sweep, which a crash interrupts. */
+  /** Runs the first sweep, and restarts the announcer halfway through. */
   async first(): Promise<void> {
     const startedMs = this.#time.nowMs
     await this.#open()
@@ -149,7 +150,7 @@ class Sweep {
     await this.#run(firstSweepLimitMs, () => 2 * announced() >= cids)
     await this.#stop()
     await this.#open()
-    await this.#tellNew()
+    await this.#announceNewRoot()
     await this.#run(firstSweepLimitMs, () => announced() >= cids)
     this.#result.firstSweepMs = this.#time.nowMs - startedMs
     this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
@@ -157,16 +158,16 @@ class Sweep {
     this.#options.say(`all are announced, with ${this.#result.lookups[0]} lookups`)
   }
 
-  /** A cycle in which servers are replaced, one after the other. */
+  /** Runs one cycle, during which servers are gradually replaced. */
   async cycle(): Promise<void> {
     const { servers, replaced, say } = this.#options
-    for (let passedMs = 0; passedMs < times.announceEveryMs; passedMs += stepMs) {
-      this.#replacedOwed += (servers * replaced * stepMs) / times.announceEveryMs
+    for (let passedMs = 0; passedMs < routingTimes.announceEveryMs; passedMs += stepMs) {
+      this.#replacedOwed += (servers * replaced * stepMs) / routingTimes.announceEveryMs
       this.#servers.replace(Math.floor(this.#replacedOwed))
       this.#replacedOwed %= 1
       await this.#run(stepMs)
-      if (passedMs % hourMs === 0) this.#look()
-      if (passedMs % (4 * hourMs) === 0) await this.#tellNew()
+      if (passedMs % hourMs === 0) this.#measureSample()
+      if (passedMs % (4 * hourMs) === 0) await this.#announceNewRoot()
     }
     this.#count()
     say(`a cycle took ${this.#result.lookups.at(-1)} lookups`)
@@ -186,11 +187,11 @@ class Sweep {
     this.#result.streams.push(this.#servers.streams - before(this.#result.streams))
   }
 
-  /** Who would find the roots of the sample now, and how many servers have each. */
-  #look(): void {
+  /** Records for each sampled root whether a search would find it now, and how many servers have it. */
+  #measureSample(): void {
     const nowMs = this.#clock.nowMs()
     for (const key of this.#sample) {
-      const told = this.#servers.toldMs(key).filter((toldMs) => toldMs !== undefined)
+      const told = this.#servers.announcedAtMs(key).filter((toldMs) => toldMs !== undefined)
       this.#result.searches++
       if (told.length > 0) this.#result.found++
       const hours = Math.floor((nowMs - Math.max(...told)) / hourMs)
@@ -204,13 +205,13 @@ class Sweep {
     }
   }
 
-  /** Announces a new root of the sample, and follows it. */
-  async #tellNew(): Promise<void> {
+  /** Announces a new sampled root, and measures how long it takes to reach its servers. */
+  async #announceNewRoot(): Promise<void> {
     let cid = this.#newCid()
     while (!isSampled(cid.multihash.bytes)) cid = this.#newCid()
     const startedMs = this.#clock.nowMs()
     void this.#announcer!.announce(cid)
-    const told = () => this.#servers.toldMs(cid.multihash.bytes)
+    const told = () => this.#servers.announcedAtMs(cid.multihash.bytes)
     await this.#run(minuteMs, () => !told().includes(undefined))
     const after = told().flatMap((toldMs) => (toldMs === undefined ? [] : [toldMs - startedMs]))
     this.#result.newRoots.push({ firstMs: Math.min(...after), lastMs: Math.max(...after) })

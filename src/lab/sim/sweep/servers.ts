@@ -1,6 +1,5 @@
-// The servers of a DHT as an announcer meets them: thousands, each replaced by another one sooner or later, and reached over the
-// internet in simulated time. Only of a sample of the keys is written down who was told, since all records of a million roots
-// would not fit.
+// Thousands of simulated DHT servers for an announcer, with churn and internet latencies. They store provider records
+// only for a sample of the keys, since those of a million roots would not fit in memory.
 import { base58btc } from 'multiformats/bases/base58'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -8,24 +7,24 @@ import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { Dht } from '../../../core/ports.ts'
-import { times } from '../../../core/times.ts'
+import { networkLimits, networkTimes } from '../../../network/p2p/limits.ts'
 import { positionOf, positionOfPeer } from '../../../network/routing/keyspace.ts'
 import { SimError } from '../errors.ts'
 import { Kademlia } from '../lookup/kademlia.ts'
 import { Population } from '../lookup/population.ts'
-import { World } from '../lookup/world.ts'
+import { LookupWorld } from '../lookup/world.ts'
 
 interface Server {
   peer: PeerId
-  /** The beginning of its position: enough to tell who is nearest. */
+  /** The first 32 bits of its DHT position, which suffice to find the nearest servers. */
   id: number
-  /** When it was last told of keys of the sample, by key. */
+  /** By sampled key, the time of the last announcement to this server. */
   told: Map<string, number>
 }
 
-/** One key in so many is in the sample. */
+/** One key in this many is sampled. */
 const sampledOneIn = 1_000
-/** A stream over a new connection. */
+/** Time to open a stream over a new connection. */
 const dialMs = 400
 const answerMs = 80
 const recordLifeMs = 48 * 3_600_000
@@ -39,7 +38,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   #population: Population
   #lookup: Kademlia
   lookups = 0
-  /** Streams to one server each, and keys sent over them. */
+  /** The number of streams opened to servers, and of keys sent over them. */
   streams = 0
   keys = 0
 
@@ -50,7 +49,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
     ;[this.#population, this.#lookup] = this.#ordered()
   }
 
-  /** So many leave, and others come, who know nothing. */
+  /** Replaces `count` random servers with new ones that have no records. */
   replace(count: number): void {
     for (let replaced = 0; replaced < count; replaced++) {
       const [gone] = this.#servers.splice(Math.floor(this.#random.unit() * this.#servers.length), 1)
@@ -74,15 +73,15 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   async addProviders({ peer }: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     this.streams++
     const server = this.#byPeer.get(peer)
-    await sleep(this.#clock, server ? dialMs : times.dialAddressMs, options.signal)
+    await sleep(this.#clock, server ? dialMs : networkTimes.dialAddressMs, options.signal)
     if (!server) throw new SimError('DIAL_FAILED', `${peer} is gone`)
-    await sleep(this.#clock, answerMs * Math.ceil(multihashes.length / limits.dhtBatchKeys), options.signal)
+    await sleep(this.#clock, answerMs * Math.ceil(multihashes.length / networkLimits.dhtBatchKeys), options.signal)
     this.keys += multihashes.length
     for (const key of multihashes) if (isSampled(key)) server.told.set(textOf(key), this.#clock.nowMs())
   }
 
-  /** When each of the servers that are nearest to a key now was told of it; undefined if it was not, or has forgotten it. */
-  toldMs(key: Uint8Array): (number | undefined)[] {
+  /** For each server now nearest to a key, when it received the record; undefined if it has none or it has expired. */
+  announcedAtMs(key: Uint8Array): (number | undefined)[] {
     const aliveMs = this.#clock.nowMs() - recordLifeMs
     return this.#nearest(idOf(positionOf(key))).map(({ told }) => {
       const toldMs = told.get(textOf(key))
@@ -109,8 +108,8 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
       Uint32Array.from(this.#servers, ({ id }) => id),
       1,
     )
-    const questions = limits.openDhtQuestionsMax
-    return [population, new Kademlia(new World(population, 0), { questions, isThorough: true })]
+    const questions = networkLimits.openDhtQuestionsMax
+    return [population, new Kademlia(new LookupWorld(population, 0), { questions, isThorough: true })]
   }
 }
 

@@ -1,0 +1,123 @@
+// The behavior of real file systems, for the simulated disk. Those that Linux can mount are compared with real mounts
+// in test/folders/real-disks/personalities.slow.test.ts; docs/internals/platform-tests.md lists them.
+import type { Capabilities } from '../../../content/files/system/capabilities.ts'
+
+export interface Personality {
+  capabilities: Partial<Capabilities>
+  /** Names with the same result differ only in case. */
+  foldCase?(name: string): string
+  /** The error code with which a name is refused. */
+  refusalOf(name: string): 'ENAMETOOLONG' | 'EINVAL' | undefined
+  /**
+   * How file IDs are allocated. `counted`: never reused. `reused`: a new file gets the lowest free ID. `sequenced`:
+   * like `reused`, with a count of reuses in the top 16 of 64 bits. `positional`: like `reused`, and a rename changes
+   * the ID.
+   */
+  fileIds: 'counted' | 'reused' | 'sequenced' | 'positional'
+  /** The resolution of the clock from which files get their timestamps. */
+  tickMs: number
+  /** Two paths can be swapped atomically with a call that potluck uses. */
+  exchanges: boolean
+  /** An open file cannot be read, renamed or removed, nor can a directory above it be renamed. */
+  locksOpenFiles?: boolean
+  /** The watcher reports when it has lost events. libuv forwards that only on Windows. */
+  reportsLostEvents?: boolean
+}
+
+/**
+ * Folds case like NTFS and exFAT. They map each UTF-16 unit through a table, so `ß` differs from `SS`. The table has
+ * only reversible pairs.
+ */
+const upcase = (name: string): string =>
+  name.replace(/./gs, (unit) => (unit.toUpperCase().toLowerCase() === unit ? unit.toUpperCase() : unit))
+
+const byBytes: Personality['refusalOf'] = (name) => (Buffer.byteLength(name) > 255 ? 'ENAMETOOLONG' : undefined)
+const byUnits: Personality['refusalOf'] = (name) => (name.length > 255 ? 'ENAMETOOLONG' : undefined)
+const byCharacters: Personality['refusalOf'] = (name) =>
+  byUnits(name) ?? (/[\\:*?"<>|]/.test(name) || [...name].some((one) => one < ' ') ? 'EINVAL' : undefined)
+const isReservedByWindows = (name: string): boolean => /[. ]$|^(con|prn|aux|nul|com[1-9]|lpt[1-9])(\.|$)/i.test(name)
+
+/** An idealized file system, which accepts every name and never reuses an ID. */
+export const ideal: Personality = {
+  capabilities: {},
+  refusalOf: () => undefined,
+  fileIds: 'counted',
+  tickMs: 4,
+  exchanges: true,
+}
+
+const ext4: Personality = { ...ideal, capabilities: { clones: false }, refusalOf: byBytes, fileIds: 'reused' }
+
+const APFS: Personality = {
+  capabilities: { type: 'unknown', bulkSync: false, foldsCase: true, unicode: 'equivalent' },
+  foldCase: (name) => name.toUpperCase().toLowerCase(),
+  refusalOf: byUnits,
+  fileIds: 'counted',
+  tickMs: 1,
+  exchanges: false,
+}
+
+const withoutUnix = { foldsCase: true, modes: false, symlinks: false, clones: false }
+
+/** NTFS as programs see it on Windows. */
+const NTFS: Personality = {
+  capabilities: { ...withoutUnix, type: 'unknown', bulkSync: false, earliestMs: Date.UTC(1601, 0) },
+  foldCase: upcase,
+  refusalOf: (name) => byCharacters(name) ?? (isReservedByWindows(name) ? 'EINVAL' : undefined),
+  fileIds: 'sequenced',
+  tickMs: 16,
+  exchanges: false,
+  locksOpenFiles: true,
+  reportsLostEvents: true,
+}
+
+/** exFAT stores times in steps of 2 s, plus a 10 ms field that not every driver writes. It stores no file IDs. */
+const exFAT: Personality = {
+  capabilities: {
+    ...{ ...withoutUnix, stableInodes: false, birthTimes: false, hardLinks: false },
+    ...{ timeStepMs: 2_000, earliestMs: Date.UTC(1980, 0), latestMs: Date.UTC(2107, 11, 31) },
+  },
+  // The case table of exFAT also maps the Greek final sigma.
+  foldCase: (name) => upcase(name.replaceAll('\u03c2', '\u03c3')),
+  refusalOf: byCharacters,
+  fileIds: 'positional',
+  tickMs: 10,
+  exchanges: false,
+}
+
+export const personalities = {
+  ext4,
+  APFS,
+  NTFS,
+  exFAT,
+  'HFS+': { ...APFS, capabilities: { ...APFS.capabilities, unicode: 'rewritten', timeStepMs: 1_000 } },
+  FUSE: { ...ideal, refusalOf: byBytes, capabilities: { remote: true, stableInodes: false, birthTimes: false } },
+} satisfies Record<string, Personality>
+
+export type PersonalityName = keyof typeof personalities
+
+/** The initial reuse count. It simulates a well-used disk, whose file IDs exceed 2^53. */
+const firstSequence = 1_000n
+const recordBits = 48
+
+/** Hands out the file IDs of one disk. */
+export class FileIds {
+  readonly #scheme: Personality['fileIds']
+  readonly #sequences = new Map<bigint, bigint>()
+  #last = 0n
+
+  constructor(scheme: Personality['fileIds']) {
+    this.#scheme = scheme
+  }
+
+  next(existing: Iterable<{ id: bigint }>): bigint {
+    if (this.#scheme === 'counted') return ++this.#last
+    const used = new Set(Array.from(existing, ({ id }) => BigInt.asUintN(recordBits, id)))
+    let record = 2n
+    while (used.has(record)) record++
+    if (this.#scheme !== 'sequenced') return record
+    const sequence = this.#sequences.get(record) ?? firstSequence
+    this.#sequences.set(record, sequence + 1n)
+    return (sequence << BigInt(recordBits)) + record
+  }
+}
