@@ -1,5 +1,5 @@
 // potluck as a library: the same peer that `potluck start` runs, in your own process.
-// The peer itself is loaded on first use; library/runtime-check.ts says why.
+// The peer itself is loaded on first use; src/interfaces/library/runtime-check.ts says why.
 
 import './interfaces/library/runtime-check.ts'
 import { snapshotOf } from './interfaces/library/options.ts'
@@ -36,8 +36,6 @@ export type { Settled, WaitOptions, WaitReason } from './api/wait.ts'
 export { parseMoment } from './core/input/moment.ts'
 export type { Progress } from './core/progress.ts'
 export { parseSize, parseTime as parseDuration } from './core/units.ts'
-export { exitCodes } from './peer/home/errors.ts'
-export { version } from './peer/home/version.ts'
 export { describeError, type ErrorCode, PotluckError } from './interfaces/library/errors.ts'
 export type {
   AddAllOptions,
@@ -49,6 +47,8 @@ export type {
   ServeOptions,
   TopicMessage,
 } from './interfaces/library/types.ts'
+export { exitCodes } from './peer/home/errors.ts'
+export { version } from './peer/home/version.ts'
 
 /**
  * Opens a peer and connects it. Settings take precedence over the home's config.json. Close it with `await using` or `close()`.

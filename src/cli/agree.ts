@@ -1,13 +1,12 @@
-// Asks a yes-or-no question on a terminal. A script is not asked: running the command is its answer, and the command says
-// what that meant.
+// Asks a yes-or-no question on a terminal. Without a terminal nothing is asked, and the caller decides what to do.
 import { createInterface } from 'node:readline/promises'
 
 export const hasTerminal = (): boolean => process.stdin.isTTY && process.stderr.isTTY && !process.stdin.readableEnded
 
-/** For commands whose output scripts capture, as in `$(potluck invite)`. */
+/** Also requires stdout to be a terminal, so that a captured command such as `$(potluck invite)` does not prompt. */
 export const isInteractive = (): boolean => hasTerminal() && process.stdout.isTTY
 
-/** Undefined without a terminal. `byDefault` is what Enter means; the end of input always declines. */
+/** Returns undefined without a terminal. Enter answers with `byDefault`; the end of input always declines. */
 export async function agrees(
   question: string,
   signal: AbortSignal,

@@ -5,7 +5,7 @@ import { platform } from '../base/platform.ts'
 import type { Context } from './context.ts'
 import type { Output } from './output.ts'
 
-/** For `start --open`, which has printed a link of its own. */
+/** Opens the page for `start --open`. The caller must have printed a link already, in case there is no browser. */
 export async function showPage(output: Output, url: string): Promise<void> {
   output.say((await openInBrowser(url)) ? 'opened in your browser' : 'no browser was found here; open the link above')
 }
@@ -18,7 +18,7 @@ export async function openRunningPage(context: Context): Promise<void> {
   await showPage(context.output, url)
 }
 
-/** False if there is no browser, or no screen. */
+/** Returns false if there is no browser or no display. */
 export async function openInBrowser(url: string): Promise<boolean> {
   const { env } = process
   if (platform.name === 'linux' && !env.DISPLAY && !env.WAYLAND_DISPLAY) return false

@@ -3,7 +3,7 @@
 
 import type { Command } from 'commander'
 
-/** By heading, the line of each command. */
+/** Maps each heading to its commands, and each command to its one-line summary. */
 type Groups = Record<string, Record<string, string>>
 
 const programGroups: Groups = {

@@ -1,24 +1,24 @@
-// What every command gets: the home, the output, the signal that ends it (SIGINT, SIGTERM or `--timeout`), and a peer: the
-// running one if there is one, else, for commands that only need the store, the store itself.
+// The context of every command: the home directory, the output, an abort signal (SIGINT, SIGTERM or `--timeout`), and a
+// peer. That is the running peer if there is one. Otherwise, commands that need only the store open it directly.
 
 import { join } from 'node:path'
 import type { Peer } from '../api/operations.ts'
 import { systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
-import { leave } from '../base/exit.ts'
+import { exitProcess } from '../base/exit.ts'
 import { systemRandom } from '../base/random.ts'
 import { shellWord } from '../base/shell-word.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
+import { Autostart } from '../peer/autostart/autostart.ts'
+import { sudoUser } from '../peer/autostart/owners.ts'
 import { exitCodes, NodeError } from '../peer/home/errors.ts'
 import { Home, homePath } from '../peer/home/home.ts'
 import { isTaken } from '../peer/home/lock.ts'
 import { version } from '../peer/home/version.ts'
-import { countBuffersAsHeap } from '../peer/node/heap.ts'
-import { Autostart } from '../peer/autostart/autostart.ts'
-import { sudoUser } from '../peer/autostart/owners.ts'
 import { noPeer, remotePeer } from '../peer/http-client/remote-peer.ts'
 import { runningPeerOf } from '../peer/http-client/running-peer.ts'
+import { countBuffersAsHeap } from '../peer/node/heap.ts'
 import { loaded } from './loaded.ts'
 import { Output } from './output.ts'
 import { scratchHome } from './scratch-home.ts'
@@ -32,7 +32,7 @@ export interface GlobalOptions {
   timeout?: string
 }
 
-/** Signal reason when the user pressed Ctrl-C. */
+/** The abort reason when a command is stopped on purpose, as by Ctrl-C, SIGTERM or `potluck stop`. */
 export class Interrupted extends Error {
   constructor(signal: string) {
     super(`stopped by ${signal}`)
@@ -42,9 +42,9 @@ export class Interrupted extends Error {
 const byHand = "'potluck start'"
 
 export class Context {
-  /** A command may go on with another one: that of the user who ran sudo, or a friend's second home. */
+  /** A command may switch to another home directory: that of the user who ran sudo, or one for a friend's copies. */
   home: Home
-  /** By `--home` or POTLUCK_HOME. */
+  /** True if `--home` or POTLUCK_HOME was given. */
   readonly #isHomeChosen: boolean
   readonly output: Output
   readonly signal: AbortSignal
@@ -61,8 +61,8 @@ export class Context {
     let abortedMs = 0
     for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'] as const) {
       process.on(name, () => {
-        // A terminal and a launcher may both pass on one Ctrl-C; a later one is from somebody who will not wait.
-        if (controller.signal.aborted && systemClock.monotonicMs() - abortedMs > 500) leave(exitCodes.interrupted)
+        // A terminal and a launcher may both deliver the same Ctrl-C. Only a later signal forces an immediate exit.
+        if (controller.signal.aborted && systemClock.monotonicMs() - abortedMs > 500) exitProcess(exitCodes.interrupted)
         if (!controller.signal.aborted) abortedMs = systemClock.monotonicMs()
         controller.abort(new Interrupted(name))
       })
@@ -90,7 +90,7 @@ export class Context {
     return new Autostart({ home: this.home, random: systemRandom })
   }
 
-  /** Under sudo the default home is root's. If root has none, the user's is meant. */
+  /** Under sudo the default home directory is root's. If root has none, returns that of the user who ran sudo. */
   async #homeOfSudoUser(): Promise<Home | undefined> {
     const user = !this.#isHomeChosen && sudoUser()
     if (!user || !(await this.home.isMissing()) || (await this.autostart.installed())) return undefined
@@ -101,7 +101,10 @@ export class Context {
     this.home = (await this.#homeOfSudoUser()) ?? this.home
   }
 
-  /** Keeps root from opening a home whose system service runs as a user, and from making a second one beside it. */
+  /**
+   * Throws if root runs the command for a home directory whose system service runs as another user. Root must neither
+   * open that directory nor create a second one.
+   */
   async requireOwner(): Promise<void> {
     if (process.getuid?.() !== 0) return
     const home = (await this.#homeOfSudoUser()) ?? this.home
@@ -114,14 +117,14 @@ export class Context {
       )
   }
 
-  /** How the user addresses this home. */
+  /** The prefix for suggested commands: `potluck`, with `--home` unless this is the default home directory. */
   get command(): string {
     return this.home.path === homePath(undefined, process.env)
       ? 'potluck'
       : `potluck --home ${shellWord(this.home.path)}`
   }
 
-  /** Undefined unless a service is installed for this home. */
+  /** The command that starts or restarts the service of this home directory; undefined if none is installed. */
   async serviceCommand(verb: 'start' | 'restart'): Promise<string | undefined> {
     const service = await this.autostart.installed()
     if (service?.runsAsRoot && (process.getuid?.() !== 0 || sudoUser()))
@@ -129,11 +132,14 @@ export class Context {
     return service && `${this.command} service ${verb}`
   }
 
-  /** Where a service is installed, advises that in place of a peer that would end with its terminal. */
-  async advised(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
+  /**
+   * Adapts the commands that `text` suggests to this home directory. If a service is installed, its command replaces
+   * 'potluck start', whose peer would stop when the terminal closes.
+   */
+  async adaptAdvice(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
     const command = text.includes(byHand) && (await this.serviceCommand(verb))
     const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
-    // For a friend's second home, these would go to the first.
+    // In the home directory for a friend's copies, commands need `--home`, or they would act on the user's own.
     return /-friend\d*$/.test(this.home.path)
       ? advice.replace(
           /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g,
@@ -142,7 +148,10 @@ export class Context {
       : advice
   }
 
-  /** An upgrade does not restart the peer. `running` saves asking it for its version. */
+  /**
+   * Warns if the running peer is older than this program, since an upgrade does not restart it. `running` is the peer's
+   * version, if the caller knows it already.
+   */
   async warnOfOlderPeer(running?: string): Promise<void> {
     const api = running === undefined && (await isTaken(this.home)) && (await this.home.readApi())
     const theirs = api
@@ -172,7 +181,7 @@ export class Context {
     return await this.anyPeer(doing)
   }
 
-  /** Set once the command has found no home at a path that the user chose. */
+  /** A hint to check the path, if the command has found no home directory at a non-default location. */
   get missingHomeNote(): string | undefined {
     if (!this.isHomeMissing || this.home.path === homePath(undefined, {})) return undefined
     return `there is no potluck home at ${this.home.path}; check --home and POTLUCK_HOME`
@@ -182,7 +191,10 @@ export class Context {
     this.#scratch?.[Symbol.dispose]()
   }
 
-  /** The running peer, or the store of this home. `doing` names the command for others that want the home meanwhile. */
+  /**
+   * Returns the running peer, or else opens the home directory in this process. `doing` is the command's name, which is
+   * shown to other processes that find the directory locked.
+   */
   async anyPeer(doing: string, { online = false } = {}): Promise<Peer> {
     const running = await this.#running()
     if (running) return running
@@ -193,7 +205,7 @@ export class Context {
       const home = this.#scratch?.home ?? this.home
       return await openPeer({ home, online, doing, hasDesktop: true, signal: this.signal })
     } catch (error) {
-      // It has begun to start since.
+      // A peer may have started since the check above.
       const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined
       if (begun) return begun
       throw error
@@ -203,7 +215,7 @@ export class Context {
   async #running(): Promise<Peer | undefined> {
     const remote = await runningPeerOf(this.home, { signal: this.signal })
     if (!remote) return undefined
-    // A peer of an older release knows none.
+    // A peer of an older release does not report machine names.
     const names = await remote.machines({ signal: this.signal }).catch(() => ({}))
     this.output.names = new Map(Object.entries(names))
     loaded()

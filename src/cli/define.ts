@@ -1,5 +1,5 @@
-// How a command is declared: its arguments, flags, examples and what it does, said once. Commands that come from here have
-// the same help, the same exit codes and the same Context.
+// Declares a command in one place: its arguments, flags, examples and action. All commands declared this way have the
+// same help format, exit codes and `Context`.
 
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
@@ -9,21 +9,21 @@ import { NodeError } from '../peer/home/errors.ts'
 import { expandPath } from '../peer/home/local-path.ts'
 import { Context, type GlobalOptions } from './context.ts'
 
-/** What a command does with what commander parsed. */
+/** The body of a command. It receives the arguments and flags that commander has parsed. */
 export type Action = (context: Context, args: string[], flags: Record<string, unknown>) => Promise<void>
 
 export interface CommandDoc {
   name: string
-  /** Arguments as commander writes them: `<ref>`, `[key]`, `<path...>`. */
+  /** Arguments in commander's syntax: `<ref>`, `[key]`, `<path...>`. */
   args?: string
   summary: string
-  /** `repeats`: it may be given several times, and takes one value each time. */
+  /** `repeats`: the flag may be given several times, with one value each time. */
   flags?: [flag: string, explain: string, how?: 'repeats'][]
   examples: string[]
   action: Action
 }
 
-/** Adds one command to the program, or to a command that has commands of its own. */
+/** Adds commands to the program, or subcommands to a command. */
 export type Register = (parent: Command) => void
 
 const refHelp = `
@@ -36,7 +36,7 @@ Exit codes: 0 done, 1 failed, 2 usage, 3 not found, 4 quorum or copies
 unavailable, 5 corrupt data, 6 no peer is running, 7 refused (membership, role
 or credentials), 124 timed out, 130 interrupted`
 
-/** Makes a command from its documentation: help with examples and exit codes included. */
+/** Registers a command from its declaration, and adds the examples and exit codes to its help. */
 export function define(parent: Command, doc: CommandDoc): void {
   const command = parent.command(doc.args ? `${doc.name} ${doc.args}` : doc.name).description(doc.summary)
   for (const [flag, explain, how] of doc.flags ?? []) {
@@ -54,7 +54,8 @@ export function define(parent: Command, doc: CommandDoc): void {
       await doc.action(context, readArguments(self), readFlags(self, flags))
     } catch (error) {
       if (context.missingHomeNote && error instanceof CodedError) error.message += ` (${context.missingHomeNote})`
-      if (error instanceof CodedError && error.code === 'NO_PEER') error.message = await context.advised(error.message)
+      if (error instanceof CodedError && error.code === 'NO_PEER')
+        error.message = await context.adaptAdvice(error.message)
       const restart = codeOf(error) === 'PEER_OUTDATED' && (await context.serviceCommand('restart'))
       if (restart) (error as Error).message += ` ('${restart}')`
       throw error
@@ -86,7 +87,7 @@ function readFlags(command: Command, flags: Record<string, unknown>): Record<str
 
 let current: Context | undefined
 
-/** The context of the command that runs, once it has begun. */
+/** The context of the running command; undefined until its action has started. */
 export function currentContext(): Context | undefined {
   return current
 }
@@ -94,7 +95,7 @@ export function currentContext(): Context | undefined {
 /** What the action of most commands needs. */
 export interface OnPeer extends Pick<Context, 'output' | 'signal'> {
   peer: Peer
-  /** The peer is an empty temporary one. */
+  /** True if the home directory does not exist, so that `peer` uses an empty temporary one. */
   isHomeMissing?: boolean
 }
 
@@ -109,7 +110,7 @@ export function onPeer(action: PeerAction): Action {
   }
 }
 
-/** For a command that only reads the store of this home if no peer runs. It never creates a home. */
+/** For a command that stores nothing. If no peer runs it opens the store, but never creates a home directory. */
 export function onReadingPeer(doing: string, action: PeerAction): Action {
   return async (context, ...given) => {
     await using peer = await context.readingPeer(doing)
@@ -120,7 +121,7 @@ export function onReadingPeer(doing: string, action: PeerAction): Action {
   }
 }
 
-/** For a command that does with the store of this home if no peer runs. `doing` tells others that want the home what it is. */
+/** For a command that opens the store directly if no peer runs. See `Context.anyPeer` for `doing`. */
 export function onAnyPeer(doing: string, action: PeerAction): Action {
   return async (context, ...given) => {
     await using peer = await context.anyPeer(doing)

@@ -11,7 +11,7 @@ const has = (path) => existsSync(join(root, path))
 const isCheckout = has('src/cli/main.ts')
 const reinstall = "run 'npm run install:command' in a clone"
 
-/** The prebuilt library of lmdb sets this minimum. Undefined if it is met, or if the system has no glibc. */
+/** Returns an error message if glibc is too old for lmdb's prebuilt library; undefined otherwise, or without glibc. */
 export function oldGlibc() {
   const { header } = /** @type {{ header: { glibcVersionRuntime?: string } }} */ (process.report.getReport())
   const found = header.glibcVersionRuntime
@@ -19,7 +19,7 @@ export function oldGlibc() {
   return `potluck needs glibc 2.34 or newer, and this system has ${found}: upgrade to Debian 12, Ubuntu 22.04 or RHEL 9, or use Docker`
 }
 
-/** What npm leaves if it may not run install scripts. */
+/** Returns an error message if the installation is incomplete, as when npm was not allowed to run install scripts. */
 function unbuilt() {
   if (isCheckout ? has('node_modules/lmdb') : has('dist')) return undefined
   const remedy = isCheckout ? `run 'npm run install:command' in ${root}` : reinstall
@@ -33,7 +33,8 @@ export function oldNode() {
 }
 
 /**
- * Throws `error` if it may be a mistake in the source of a checkout, whose developer needs the stack trace.
+ * Returns the message for a failure to load the program. Rethrows `error` with POTLUCK_DEBUG, or if it may be a bug in
+ * the source of a checkout, whose developer needs the stack trace.
  *
  * @param {Error} error
  */

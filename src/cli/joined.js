@@ -1,34 +1,38 @@
-// Runs the program that tools/bundle.js has joined into one file, with the code that V8 made of it at an earlier start. The cache of
-// Node.js keeps what a module is compiled to before it runs; this one has the functions that a start calls as well, which saves a
-// third of it. Plain JavaScript, since it comes before everything else.
+// Runs the bundle that tools/bundle.js has built, with V8's code cache from an earlier start. The compile cache of
+// Node.js has only the code that is compiled before a module runs. This cache also has the functions that are called
+// during startup, which saves a third of the time. Plain JavaScript, since it is loaded before everything else.
 import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { constants, Script } from 'node:vm'
 
-// Imported, it has all that it exports read, and loads the half of it that nobody here needs.
+// An `import` would read every export of the module, and so load the lazy parts that are not needed here.
 const { crc32 } = process.getBuiltinModule('node:zlib')
 
 const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
 
-/** Gives what the program exports, and `keepCompiled`, which keeps in `cache` what has run until then, unless there is something. */
+/**
+ * Returns the bundle's exports and `keepCompiled`, which saves the code compiled so far to the file `cache`, unless
+ * that file is valid already.
+ */
 export function runJoined(filename, cache) {
   const text = readFileSync(filename)
   const source = crc32(text)
-  const cachedData = cache && keptOf(source, cache)
-  // esbuild escapes what is not ASCII. Read as UTF-8, it would take longer.
+  const cachedData = cache && readCache(source, cache)
+  // esbuild escapes non-ASCII characters, so the file can be decoded as Latin-1, which is faster than UTF-8.
   const script = new Script(text.toString('latin1'), { filename, cachedData, importModuleDynamically })
   const [module, folder] = [{ exports: {} }, dirname(filename)]
   const meta = { url: pathToFileURL(filename).href, filename, dirname: folder, resolve: import.meta.resolve }
   script.runInThisContext()(module.exports, createRequire(filename), module, filename, folder, meta)
-  const isKept = cachedData && !script.cachedDataRejected
-  const keepCompiled = () => cache && !isKept && keep(script.createCachedData(), { source, cache })
+  const isCached = cachedData && !script.cachedDataRejected
+  const keepCompiled = () => cache && !isCached && writeCache(script.createCachedData(), { source, cache })
   return { ...module.exports, keepCompiled }
 }
 
-// V8 compares only the length of the source, and believes the rest: half a file, after a power cut, would end the process.
-function keptOf(source, cache) {
+// Returns the cached code if its checksum matches. V8 itself checks only the length of the source, so a cache file that
+// a power cut has truncated would crash the process.
+function readCache(source, cache) {
   try {
     const kept = readFileSync(cache)
     const compiled = kept.subarray(checksumBytes)
@@ -38,7 +42,7 @@ function keptOf(source, cache) {
   }
 }
 
-function keep(compiled, { source, cache }) {
+function writeCache(compiled, { source, cache }) {
   try {
     mkdirSync(dirname(cache), { recursive: true, mode: 0o700 })
     writeFileSync(`${cache}.new`, checksumOf(source, compiled), { mode: 0o600 })
@@ -51,7 +55,10 @@ function keep(compiled, { source, cache }) {
 
 const checksumBytes = 8
 
-/** Against accidents only: whoever can write the cache can write its checksum too. SHA-256 takes a tenth of a command's time. */
+/**
+ * Detects only accidental damage, since anyone who can write the cache can write its checksum too. SHA-256 would take a
+ * tenth of a command's run time.
+ */
 function checksumOf(source, compiled) {
   return Buffer.from(Uint32Array.of(source, crc32(compiled)).buffer)
 }

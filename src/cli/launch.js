@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-// Starts the program on a Node.js that can run it. This file is plain JavaScript that an old Node.js understands: it
-// looks for the newer one that the project brings along, or says what is missing. An installed package and a fresh checkout run
-// what tools/bundle.js has made, which starts in half the time; a checkout that has changed runs from its source.
+// Starts the program on a supported Node.js. This file is plain JavaScript so that an old Node.js can run it: it then
+// uses the newer runtime that was installed with potluck, or says what is missing. An installed package and an
+// unchanged checkout run the bundle from tools/bundle.js, which starts in half the time. A changed checkout runs from
+// source.
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
@@ -13,28 +14,35 @@ const startsPeer = process.argv.some(
   (arg, at, all) => arg === 'start' && (all[at - 1] !== 'service' || all[at - 2] === '--home'),
 )
 
-// V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in the first line.
+// V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in a shebang line.
 const heapFlag = '--max-semi-space-size=4'
 const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
 const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]
 const restartArgs = [...nodeArgs, fileURLToPath(import.meta.url), ...process.argv.slice(2)]
-// Node.js reads this only at startup too. A disk that hangs keeps some of the threads (see src/base/disk-calls.ts).
+// Node.js also reads the size of its thread pool only at startup. A peer needs a larger pool because a hanging disk
+// blocks some of the threads (see src/base/disk-calls.ts).
 const restartEnv = startsPeer ? { UV_THREADPOOL_SIZE: '16', ...process.env } : process.env
+// Services and the single executable pass the heap flag themselves, but may not set the size of the thread pool.
+const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
 
-if (major >= 24) {
+// Windows has no `execve`, so the program runs as a child process there.
+if (major >= 24 && isWindows && lacksThreads && !process.channel) await runChild(process.execPath)
+else if (major >= 24) {
   if (needsRestart()) process.execve(process.execPath, [process.execPath, ...restartArgs], restartEnv)
   if (process.env.POTLUCK_LAUNCHED && process.channel) {
     delete process.env.POTLUCK_LAUNCHED
     process.channel.unref()
-    // The launcher was killed outright; whoever did that meant the program.
+    // The launcher was killed by a signal that it cannot forward, and that was meant for this process.
     process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
   }
   const { createRequire, enableCompileCache } = await import('node:module')
-  const compiled = compiledAt()
+  const compiled = compileCacheDirectory()
   if (compiled) enableCompileCache(compiled)
-  // lmdb brings a second library of machine code, for long texts in a format in which we keep numbers alone.
+  // lmdb would load a second native library, which speeds up long strings in MessagePack. We store only numbers in that
+  // format.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
-  // A command loads lmdb only when it opens a home, and would report a failure then as a bug.
+  // Explain it if lmdb's native library cannot be loaded. That happens only when a command opens a home directory,
+  // where the failure would be reported as a bug.
   const { dlopen } = process
   process.dlopen = (...args) => {
     try {
@@ -47,27 +55,30 @@ if (major >= 24) {
   const { main, keepCompiled } = await load(compiled).catch((error) => fail(({ loadFailure }) => loadFailure(error)))
   await main(keepCompiled)
 } else {
-  const brought = ['node_modules/node/bin', 'runtime']
+  const ownRuntime = ['node_modules/node/bin', 'runtime']
     .map((directory) => fileURLToPath(new URL(`${directory}/${isWindows ? 'node.exe' : 'node'}`, root)))
     .find((path) => existsSync(path))
-  if (brought) {
-    const { spawn } = await import('node:child_process')
-    const child = spawn(brought, restartArgs, {
-      stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-      env: { ...restartEnv, POTLUCK_LAUNCHED: '1' },
-    })
-    // The child ends in its own time: a signal for this process is passed on. On Windows the console signals the child
-    // too, and `kill` would terminate it at once.
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
-      process.on(signal, () => isWindows || child.kill(signal))
-    const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(brought))
-    child.on('error', cannotStart)
-    // 127 is the exit code of the dynamic loader; the program never uses it.
-    child.on('exit', (code, signal) => (code === 127 ? cannotStart() : process.exit(signal ? 1 : code)))
-  } else await fail(({ oldNode }) => oldNode())
+  await (ownRuntime ? runChild(ownRuntime) : fail(({ oldNode }) => oldNode()))
 }
 
-/** Prints the sentence that `explain` takes from diagnosis.js, which a successful start does not load, and exits. */
+/** Runs the program on `runtime`, and exits with it. */
+async function runChild(runtime) {
+  const { spawn } = await import('node:child_process')
+  const child = spawn(runtime, restartArgs, {
+    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+    env: { ...restartEnv, POTLUCK_LAUNCHED: '1' },
+  })
+  // Forward signals, and let the child shut down by itself. On Windows the console signals the child too, and `kill`
+  // would terminate it at once.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
+    process.on(signal, () => isWindows || child.kill(signal))
+  const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(runtime))
+  child.on('error', cannotStart)
+  // 127 is the exit code of the dynamic loader; the program never uses it.
+  child.on('exit', (code, signal) => (code === 127 ? cannotStart() : process.exit(signal ? 1 : code)))
+}
+
+/** Loads diagnosis.js, passes it to `explain`, prints the returned message and exits. */
 async function fail(explain) {
   exitWith(explain(await import('./diagnosis.js')))
 }
@@ -81,22 +92,23 @@ async function load(compiled) {
   const path = await entry()
   if (path !== bundle) return import(new URL(path, root).href)
   const { runJoined } = await import('./joined.js')
-  // A peer runs much that no other command needs, which would be read in vain.
+  // A peer has a separate cache, so that other commands do not read compiled code that only a peer needs.
   const cache = compiled && `${compiled}/${startsPeer ? 'peer' : 'command'}`
   return runJoined(fileURLToPath(new URL(bundle, root)), cache)
 }
 
-/** Whether to replace this process with one that has the heap flag and the threads. Only long-running commands are worth a second start. */
+/**
+ * Whether to replace this process with one that has the heap flag and the larger thread pool. Only long-running
+ * commands are worth a second start.
+ */
 function needsRestart() {
-  // Services and the single executable pass the flag themselves.
-  const lacksThreads = restartEnv.UV_THREADPOOL_SIZE !== process.env.UV_THREADPOOL_SIZE
   if ((hasHeapFlag && !lacksThreads) || isWindows || !process.execve) return false
-  // Only the standard streams stay open, so an IPC channel or `<(command)` would be lost.
+  // `execve` keeps only the standard streams open, so an IPC channel or `<(command)` would be lost.
   if (process.channel || process.argv.some((arg) => /\/fd\/\d+/.test(arg))) return false
   return startsPeer || process.argv.includes('bench')
 }
 
-/** The module to run, from the root. */
+/** The path of the module to run, relative to the package root. */
 async function entry() {
   const has = (path) => existsSync(new URL(path, root))
   if (!has('src/cli/main.ts')) return has(bundle) ? bundle : 'dist/cli/main.js'
@@ -109,10 +121,10 @@ async function entry() {
 }
 
 /**
- * Where Node.js keeps what it has compiled. By default that is a folder below /tmp which the first user of a machine owns, who
- * could put code there for others to run.
+ * The directory for cached compiled code. The default of Node.js is below /tmp and belongs to the first user who
+ * creates it, who could plant code there for other users to run.
  */
-function compiledAt() {
+function compileCacheDirectory() {
   const { NODE_COMPILE_CACHE, XDG_CACHE_HOME, LOCALAPPDATA, HOME } = process.env
   if (NODE_COMPILE_CACHE) return NODE_COMPILE_CACHE
   const caches = XDG_CACHE_HOME || LOCALAPPDATA || (HOME && `${HOME}/.cache`)

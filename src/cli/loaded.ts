@@ -1,10 +1,11 @@
-// The moment at which a command has loaded what it needs, and its work begins. How V8 treats buffers is set then and not before: it takes
-// no code from a cache that was made under other settings, not even that of the modules of Node.js.
+// A command calls `loaded` once it has loaded its modules. That saves the code cache, and sets the V8 flags that make
+// buffers count as heap. The flags must not be set earlier, because V8 rejects cached code that was compiled under
+// other flags, even that of the built-in modules of Node.js.
 import { countBuffersAsHeap } from '../peer/node/heap.ts'
 
 let keepCompiled = () => {}
 
-/** `keep` has what was compiled for this command kept for later ones. */
+/** Registers `keep`, which saves the compiled code for later commands. `loaded` calls it once. */
 export function whenLoaded(keep: () => void): void {
   keepCompiled = keep
 }

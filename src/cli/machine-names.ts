@@ -1,8 +1,11 @@
-// People know their machines by name: a PeerId in a text for them gives way to what its machine is called. Addresses keep
-// theirs, since they are to be copied, and so does a machine whose name is not known.
+// Replaces peer IDs with machine names in text for users. An ID stays if it is part of an address, which users may need
+// to copy, or if the machine's name is unknown.
 import { shellWord } from '../base/shell-word.ts'
 
-/** `names` by PeerId. Of machines with the same name the end of the PeerId is shown too, which every command takes for it. */
+/**
+ * `names` is keyed by peer ID. A name that several machines have is followed by the end of the peer ID, which commands
+ * accept in place of the name.
+ */
 export function withNames(text: string, names: ReadonlyMap<string, string>): string {
   return text.replace(peerId, (peer, at: number) => {
     const name = names.get(peer)

@@ -1,10 +1,10 @@
-// The program: commands, flags, help and exit codes. Each command lives in a file of its own; this one puts them together,
-// runs the chosen one and turns what it threw into a sentence and an exit code.
+// The entry point of the CLI. It registers the commands of src/cli/commands, runs the chosen one, and turns a thrown
+// error into a message and an exit code.
 
 import { Command, CommanderError } from 'commander'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { leave } from '../base/exit.ts'
+import { exitProcess } from '../base/exit.ts'
 import { describeError, exitCodes } from '../peer/home/errors.ts'
 import { version } from '../peer/home/version.ts'
 import { groupCommands } from './command-groups.ts'
@@ -40,9 +40,9 @@ import { registerWait } from './commands/wait.ts'
 import { Interrupted } from './context.ts'
 import { currentContext, exitHelp, type Register } from './define.ts'
 import { whenLoaded } from './loaded.ts'
-import { visible } from './output.ts'
+import { escapeControls } from './output.ts'
 
-/** All commands. */
+/** Builds the root command with all its subcommands. */
 export function program(): Command {
   const root = new Command('potluck')
     .description('Synchronize folders and replicate files across your own machines.')
@@ -98,12 +98,15 @@ Getting started:
   potluck invite          print the invite that the next machine asks for
   potluck start --open    or run a peer, and set it up in a browser`
 
-/** Runs the command line of this process and sets its exit code. `keepCompiled` is called once all has been loaded. */
+/**
+ * Runs the command line of this process and sets its exit code. `keepCompiled` is called once the command has loaded
+ * its modules.
+ */
 export async function main(keepCompiled = () => {}): Promise<void> {
   whenLoaded(keepCompiled)
-  // Whoever read the messages has gone; that is no reason to end the work.
+  // Keep working if the reader of stderr has closed the pipe.
   process.stderr.on('error', () => {})
-  // A command that only waits, such as for another one to be done with the home, would end.
+  // Keep the event loop alive. Otherwise the process would exit while it only waits, as for a locked home directory.
   const mayEnd = stayAwake()
   try {
     await program().parseAsync(process.argv)
@@ -114,11 +117,14 @@ export async function main(keepCompiled = () => {}): Promise<void> {
   }
   await flushMessages()
   // Commands close what they opened. A handle that is left over must not keep a finished command from ending.
-  if (process.stdout.writableLength === 0) leave()
-  process.stdout.once('drain', () => leave())
+  if (process.stdout.writableLength === 0) exitProcess()
+  process.stdout.once('drain', () => exitProcess())
 }
 
-/** Exiting discards queued output, and the error comes last. An interrupted command does not wait for a slow reader. */
+/**
+ * Waits until stderr is written: exiting discards queued output, which ends with the error message. An interrupted
+ * command does not wait for a slow reader.
+ */
 async function flushMessages(): Promise<void> {
   const signal = currentContext()?.signal
   if (process.stderr.writableLength === 0 || signal?.aborted) return
@@ -138,7 +144,7 @@ function report(error: unknown): number {
   }
   const { exit, message, code, reasons } = describeError(reason)
   if (current) current.output.fail(message, code, reasons && { reasons })
-  else process.stderr.write(`potluck: ${visible(message)}\n`)
+  else process.stderr.write(`potluck: ${escapeControls(message)}\n`)
   if (code === 'INTERNAL' && process.env.POTLUCK_DEBUG) console.error(reason, codeOf(reason))
   return exit
 }

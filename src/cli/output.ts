@@ -1,10 +1,10 @@
-// What people and programs see. Results go to stdout: text for people, or with `--json` one document a line and nothing
-// else. Messages and progress go to stderr: a bar on a terminal, a plain line now and then in a pipe, nothing with
-// `--quiet`. Text from the network may hold control characters, which could drive the terminal: they are shown escaped.
+// The output of commands. Results go to stdout: as text, or with `--json` as one document per line and nothing else.
+// Messages and progress go to stderr: a bar on a terminal, an occasional plain line in a pipe, nothing with `--quiet`.
+// Control characters are escaped, because text from the network could otherwise control the terminal.
 import type { SingleBar } from 'cli-progress'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
-import { leave } from '../base/exit.ts'
+import { exitProcess } from '../base/exit.ts'
 import type { Progress } from '../core/progress.ts'
 import { formatSize, formatTime } from '../core/units.ts'
 import { withNames } from './machine-names.ts'
@@ -12,7 +12,7 @@ import { withNames } from './machine-names.ts'
 export interface OutputOptions {
   json: boolean
   quiet: boolean
-  /** Ids instead of names. */
+  /** Show more detail, and peer IDs instead of machine names. */
   verbose: boolean
 }
 
@@ -40,12 +40,12 @@ export class Output {
     this.isVerbose = options.verbose
   }
 
-  /** What machines are called, by PeerId: texts for people say that from now on. */
+  /** Machine names by peer ID. They replace the IDs in all later text output. */
   set names(names: ReadonlyMap<string, string>) {
     if (!this.isVerbose) this.#names = names
   }
 
-  /** One result: the document for programs, the text for people, and for a pipe the value alone, if it has one. */
+  /** Prints one result: `document` with `--json`, else `value` if given and stdout is not a terminal, else `text`. */
   async result(document: object, text: string, value?: string): Promise<void> {
     this.clear()
     if (this.#json) await writeOut(`${JSON.stringify(document)}\n`)
@@ -53,23 +53,23 @@ export class Output {
     else await writeOut(`${this.#shown(text)}\n`)
   }
 
-  /** Raw content, the same for people and programs. */
+  /** Writes raw content to stdout, with or without `--json`. */
   async bytes(bytes: Uint8Array): Promise<void> {
     await writeOut(bytes)
   }
 
-  /** A sentence for people. */
+  /** Prints a message on stderr, unless `--quiet` is set. */
   say(sentence: string): void {
     if (!this.#quiet) this.warn(sentence)
   }
 
-  /** What the user must know to answer a question; shown even when quiet. */
+  /** Prints a message even with `--quiet`, such as one that the user needs to answer a question. */
   warn(sentence: string): void {
     this.clear()
     process.stderr.write(`${this.#shown(sentence)}\n`)
   }
 
-  /** Why it failed; shown even when quiet. */
+  /** Prints an error, even with `--quiet`. */
   fail(sentence: string, code: string, details?: object): void {
     this.clear()
     const document = { error: { code, message: sentence, ...details } }
@@ -108,7 +108,7 @@ export class Output {
   }
 
   #shown(text: string): string {
-    return visible(withNames(text, this.#names))
+    return escapeControls(withNames(text, this.#names))
   }
 
   #draw(progress: Progress, nowMs: number): void {
@@ -121,7 +121,7 @@ export class Output {
     const line = this.#shown(this.#line(progress, nowMs))
     if (!this.#bar) {
       const options = {
-        // Without a total there is nothing that a bar could be a part of.
+        // A bar needs a total; without one, show only the text.
         format: progress.total === undefined ? '{line}' : '{bar} {line}',
         clearOnComplete: true,
         hideCursor: true,
@@ -157,27 +157,27 @@ export class Output {
   }
 }
 
-// Waits for a slow reader, so that a large `cat` into a pipe stays small in memory. A reader that has gone (`| head`)
-// ends the program quietly, as it does for other commands.
+// Waits for a slow reader, so that a large `cat` into a pipe uses little memory. If the reader closes the pipe (`|
+// head`), the program exits quietly, as other Unix tools do.
 function writeOut(data: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(data, (error) => {
       if (!error) resolve()
-      else if (codeOf(error) === 'EPIPE') leave(0)
+      else if (codeOf(error) === 'EPIPE') exitProcess(0)
       else reject(error)
     })
   })
 }
 
-// Tabs and line ends stay; everything else that steers a terminal, C1 and bidirectional overrides included, is escaped.
-const steering = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g
+// All control characters except tab and newline, including C1 controls and bidirectional overrides.
+const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g
 
-/** A name with a line end in it could pass for another result. */
+/** Escapes newlines, so that a name that contains one cannot look like a second result. */
 export function oneLine(text: string): string {
   return text.replaceAll('\n', '\\u000a')
 }
 
-/** Text that cannot drive a terminal. */
-export function visible(text: string): string {
-  return text.replace(steering, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
+/** Escapes control characters, so that the text is safe to print on a terminal. */
+export function escapeControls(text: string): string {
+  return text.replace(controlCharacters, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

@@ -1,14 +1,14 @@
-// Pins on the command line: the flags that say how one is kept, and a pin as a line and as a page. Text only; what the figures
-// mean is said where they are made.
+// The flags for a pin's replication and expiry, and the formatting of a pin as one line or in detail. src/api/pins.ts
+// explains the fields.
 
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
+import { causeOf } from '../content/pins/shortage.ts'
 import { limits } from '../core/limits.ts'
 import { counted, formatSize, formatTime } from '../core/units.ts'
-import { NodeError } from '../peer/home/errors.ts'
 import { lostText } from '../peer/health/findings/sentences.ts'
-import { causeOf } from '../content/pins/shortage.ts'
-import { type Output, oneLine, visible } from './output.ts'
+import { NodeError } from '../peer/home/errors.ts'
+import { escapeControls, type Output, oneLine } from './output.ts'
 import { expiresFlag } from './typed-flags.ts'
 
 /** Flags of commands that pin something. */
@@ -42,24 +42,24 @@ function countOf(flag: string, given: unknown): number | undefined {
   throw new NodeError('REQUEST_INVALID', `${flag} takes a number from 1 to ${limits.copiesMax}, not '${given}'`)
 }
 
-/** `2 of 3 copies`. */
+/** For example, `2 of 3 copies`. */
 export function copiesText({ held, copies }: { held: number; copies: number }): string {
   return `${held} of ${copies} ${copies === 1 ? 'copy' : 'copies'}`
 }
 
-/** `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, and what is in the way of more. */
+/** For example, `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, followed by the reason if copies are missing. */
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
-  // A driver of an earlier release gives no cause.
+  // A coordinator of an earlier release reports no cause.
   const { cause } = pin.cause || pin.places.length === 0 ? pin : causeOf(pin)
-  // Where every machine has it there is nothing to be done, and nothing to be said.
+  // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
   const all = state === 'waiting' && cause === 'members' ? pin.held + open : 0
   const isEverywhere = all > 1
   const held = isEverywhere ? all - open : pin.held
   const machines =
     held === 1 ? `on 1 machine${open > 0 ? '' : ' alone'}` : held === 0 ? 'on no machine yet' : `on ${held} machines`
   const where = state === 'held' || isEverywhere || held < 2 ? machines : `on ${held} of ${copies} machines`
-  // It is safe there too.
+  // Machines that have a folder open also have its content, even if they are not holders.
   const besides = open > 0 ? `, besides the ${open === 1 ? 'one' : open} where it is open` : ''
   const doing = state === 'copying' ? ', being copied' : ''
   return `${origin(pin, nowMs).join(', ')}, ${where}${besides}${doing}${why === undefined || isEverywhere ? '' : `: ${why}`}`
@@ -70,20 +70,20 @@ export function removedLine(pin: PinInfo, nowMs: number): string {
   return [...origin(pin, nowMs), ...until].join(', ')
 }
 
-/** The same for those who want to know exactly. */
-export function exactPinLine(pin: PinInfo): string {
+/** The line for `--verbose`, with the CID and the state. */
+export function verbosePinLine(pin: PinInfo): string {
   const { cid, label, size, state, why } = pin
   const named = label === undefined ? '' : oneLine(label)
   const parts = [cid, named, copiesText(pin), size === null ? '' : formatSize(size), why ? `${state}: ${why}` : state]
   return parts.filter((part) => part !== '').join('  ')
 }
 
-/** What a pipe gets: what every command takes, and the name to look for. */
+/** The line for a pipe: the CID, which other commands accept, and the label to search by. */
 export function pinValue({ cid, label = '' }: PinInfo): string {
-  return visible(`${cid}\t${oneLine(label).replaceAll('\t', ' ')}`)
+  return escapeControls(`${cid}\t${oneLine(label).replaceAll('\t', ' ')}`)
 }
 
-/** What it is, how large, since when, and from whom. */
+/** The pin's label or CID, its size, its creation date and the machine that created it. */
 function origin({ cid, label, size, since, by }: PinInfo, nowMs: number): string[] {
   return [
     label === undefined ? cid : oneLine(label),
@@ -93,7 +93,7 @@ function origin({ cid, label, size, since, by }: PinInfo, nowMs: number): string
   ]
 }
 
-/** `today`, `3 May`, and with the year if it is another one. */
+/** `today` or `3 May`, followed by the year unless it is the current one. */
 function dayOf(iso: string, nowMs: number): string {
   const [day, now] = [new Date(iso), new Date(nowMs)]
   if (day.toDateString() === now.toDateString()) return 'today'

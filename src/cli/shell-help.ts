@@ -1,4 +1,4 @@
-// Completion for shells and the manual page, made from the declarations of the commands. Text only.
+// Generates the shell completion scripts and the manual page from the declarations of the commands.
 import type { Command } from 'commander'
 
 export const shells = ['bash', 'zsh', 'fish'] as const
@@ -17,7 +17,7 @@ function entriesOf(command: Command, path = ''): Entry[] {
 
 const flagsOf = (command: Command) => command.options.flatMap(({ long }) => long ?? [])
 
-/** To be sourced by the shell. Where no word of potluck fits, files are offered. */
+/** Returns a script for the shell to source. Where no command or flag matches, it completes file names. */
 export function completionFor(shell: Shell, program: Command): string {
   if (shell === 'fish') return fish(program)
   const entries = entriesOf(program)
@@ -68,7 +68,7 @@ ${lines.join('\n')}
 `
 }
 
-/** The manual page, for \`man\`. */
+/** The manual page, in troff format. */
 export function manualPage(program: Command, { version, exits }: { version: string; exits: string }): string {
   const leaves = entriesOf(program).filter(({ command }) => command.commands.length === 0)
   const options = (command: Command) =>
@@ -91,7 +91,7 @@ ${roff(exits)}
 `
 }
 
-/** Text that troff takes for text. */
+/** Escapes the characters that troff would interpret. */
 function roff(text: string): string {
   return text
     .replace(/\\/g, '\\e')

@@ -1,10 +1,13 @@
-// Where a command takes bytes from: a file, a pipe, or stdin. Only bytes: what becomes of a whole folder is the business of `add`.
+// Opens the input of a command as a byte stream: a file, a pipe or stdin. Directories are refused; `add` handles those.
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { codeOf, sentenceOf } from '../base/errors.ts'
 import { NodeError } from '../peer/home/errors.ts'
 
-/** Looked at before the peer is asked, so that a missing file is told as what it is. `-` is stdin. Throws FILE_MISSING and REQUEST_INVALID. */
+/**
+ * Checks the path before the request is sent, so that a missing file is reported as such. `-` is stdin. Throws
+ * FILE_MISSING and REQUEST_INVALID.
+ */
 export async function sourceAt(path: string): Promise<AsyncIterable<Uint8Array>> {
   if (path === '-') return process.stdin
   const stats = await stat(path).catch((error: unknown) => {

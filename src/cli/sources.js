@@ -1,8 +1,9 @@
-// In what state the source of a checkout is: the names, sizes and times of its files. What was made from the source, and starts
-// faster, is used only while that has not changed. Plain JavaScript, since the launcher asks before anything else is loaded.
+// A fingerprint of a checkout's source: the names, sizes and modification times of its files. The bundle, which starts
+// faster, is used only while this is unchanged. Plain JavaScript, since the launcher calls it before loading anything
+// else.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 
-/** `root` is the folder of the checkout. */
+/** `root` is the directory of the checkout. */
 export function stateOfSources(root) {
   const [lines, folders] = [[], ['src']]
   const add = (path) => {
@@ -13,7 +14,7 @@ export function stateOfSources(root) {
     for (const entry of readdirSync(`${root}/${folder}`, { withFileTypes: true }))
       if (entry.isDirectory()) folders.push(`${folder}/${entry.name}`)
       else add(`${folder}/${entry.name}`)
-  // What is installed counts too, by what it is: npm writes this list again and again.
+  // Include the installed packages. Their list is compared by content, because npm often rewrites it without changes.
   const installed = readFileSync(`${root}/node_modules/.package-lock.json`, 'utf8')
   return `${lines.sort().join('\n')}\n${installed}`
 }

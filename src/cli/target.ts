@@ -1,30 +1,33 @@
-// Where bytes go that a user wants under a path. As with `cp` and `curl -o`, a pipe, a terminal or /dev/null takes them and
-// stays what it is. Only a file appears whole or not at all, beside its name first; that is the business of whoever writes it.
-// A disk is refused: what is on it would be gone without a question.
+// Classifies the output path of a command. As with `cp` and `curl -o`, a pipe, a terminal or /dev/null is written to
+// and never replaced. The caller writes a regular file itself, atomically through a temporary file beside it. A block
+// device is refused, because its data would be destroyed without confirmation.
 import { fstatSync } from 'node:fs'
 import { open, stat } from 'node:fs/promises'
 import { sentenceOf } from '../base/errors.ts'
 import { NodeError } from '../peer/home/errors.ts'
 import type { Output } from './output.ts'
 
-/** `place`: nothing is there, or a file or a folder. */
+/** `place`: a regular file, a directory, or a path that does not exist. `stream`: a pipe or another special file. */
 export type Target = 'place' | 'stream' | 'stdout'
 
-/** Throws OUTPUT_FAILED for a disk. */
+/** Throws OUTPUT_FAILED for a block device. */
 export async function targetAt(path: string): Promise<Target> {
   if (path === '-') return 'stdout'
-  const stats = await stat(path).catch(() => undefined)
+  const stats = await stat(path, { bigint: true }).catch(() => undefined)
   if (!stats) return 'place'
-  // Also /dev/stdout, which is another one in the running peer.
-  const stdout = fstatSync(1)
+  // Recognize paths such as /dev/stdout here: in the running peer they would refer to that process's stdout.
+  const stdout = fstatSync(1, { bigint: true })
   if (stats.dev === stdout.dev && stats.ino === stdout.ino) return 'stdout'
   if (stats.isBlockDevice())
     throw new NodeError('OUTPUT_FAILED', `${path} is a disk, and what is on it would be lost; choose a file`)
   return stats.isFile() || stats.isDirectory() ? 'place' : 'stream'
 }
 
-/** Writes the pieces into what is there; to how many bytes. Throws OUTPUT_FAILED, and what the pieces throw. */
-export async function pour(
+/**
+ * Writes `pieces` to stdout or a special file, and returns the byte count. Throws OUTPUT_FAILED and the errors of
+ * `pieces`.
+ */
+export async function writeToStream(
   output: Output,
   { path, target }: { path: string; target: Exclude<Target, 'place'> },
   pieces: AsyncIterable<Uint8Array>,

@@ -12,7 +12,7 @@ function warn(output: Messages, flag: string, warning: string | undefined): void
   if (warning !== undefined) output.say(`warning: ${flag} ${warning}`)
 }
 
-/** Milliseconds of a flag that is normally hours or days. Throws TIME_INVALID. */
+/** Parses a duration that is normally hours or days, and returns milliseconds. Throws TIME_INVALID. */
 export function durationFlag(output: Messages, flag: string, value: unknown): number | undefined {
   if (value === undefined) return undefined
   const durationMs = parseTime(String(value))

@@ -21,7 +21,7 @@ export async function uploadFile(
   { name, file, source }: { name: string; file: string; source: string },
   { replace, signal, onProgress }: LongOptions & { replace: boolean },
 ): Promise<Uploaded> {
-  // A pipe cannot be read twice, and opening one may block.
+  // Only a regular file can be read twice. Check that before opening it, because opening a pipe may block.
   const stats = source === '-' ? undefined : await stat(source).catch(() => sourceAt(source).then(() => undefined))
   if (!stats?.isFile()) throw new NodeError('REQUEST_INVALID', '--resume needs a regular file')
   const { addStream, discardingWriter } = await import('../content/files/add/add.ts')

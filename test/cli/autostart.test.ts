@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { seededRandom } from '../../src/base/random.ts'
-import { Home } from '../../src/peer/home/home.ts'
 import { Autostart } from '../../src/peer/autostart/autostart.ts'
 import { serviceFor } from '../../src/peer/autostart/system-services.ts'
+import { Home } from '../../src/peer/home/home.ts'
 
 function autostartIn(userHome: string, platform: string, disk: string, run = async (_command) => {}): Autostart {
   const system = {
@@ -117,4 +117,20 @@ test('launchd opens nothing in the home, and the log is still there', { skip }, 
   writeFileSync(join(home.path, 'config.json'), '{}')
   execFileSync(program, words)
   assert.equal(readFileSync(log, 'utf8'), 'started\n')
+})
+
+test('a job that launchd has disabled is reported, and installing enables it', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+  let state = ''
+  const autostart = autostartIn(directory.path, 'darwin', 'disk', async (command) => {
+    if (command.join().includes('launchctl enable')) state = 'enabled'
+    return `"org.potluck" => disabled\n"org.potluck-potluck" => ${state}`
+  })
+  for (const off of ['disabled', 'true']) {
+    const { file } = await autostart.install()
+    assert.match(readFileSync(file, 'utf8'), /MaterializeDatalessFiles<\/key><true/)
+    assert.equal((await autostart.status()).enabled, true)
+    state = off
+    assert.equal((await autostart.status()).enabled, false)
+  }
 })

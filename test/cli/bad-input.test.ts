@@ -1,4 +1,4 @@
-// What goes wrong at a command line: each gets a clear sentence on stderr, nothing on stdout, and its exit code.
+// Errors on the command line. Each gives a clear message on stderr, nothing on stdout, and the right exit code.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { watch } from 'node:fs'
@@ -92,7 +92,7 @@ test('a port in use is named', async () => {
   }
 })
 
-test('a peer that is told to stop while it starts stops', { timeout: 20_000 }, async () => {
+test('a peer stops if it is asked to while it is starting', { timeout: 20_000 }, async () => {
   const starting = program.path('starting')
   await mkdir(starting)
   const watcher = watch(starting)
@@ -134,7 +134,7 @@ test('help shows examples and exit codes, for the program and each command', asy
   }
 })
 
-test('a name that is not UTF-8 costs only what it names, and is told', async () => {
+test('a name that is not UTF-8 is reported, and only that entry is skipped', async () => {
   const folder = program.path('names')
   await mkdir(folder)
   await writeFile(Buffer.concat([Buffer.from(`${folder}/bad `), Buffer.of(0xff)]), '1')
@@ -151,7 +151,7 @@ test('a name that is not UTF-8 costs only what it names, and is told', async () 
   )
 })
 
-test('what is there already is replaced only when asked, and how to ask is said', async () => {
+test('existing files are replaced only on request, and the error names the flag', async () => {
   const added = await program.run(home, ['add', '--no-pin', '-'], Buffer.from('new'))
   const cid = String(added.lines[0]?.cid)
   const target = program.path('target')
@@ -162,7 +162,7 @@ test('what is there already is replaced only when asked, and how to ask is said'
   assert.equal((await program.run(home, ['get', cid, '-o', target, '--overwrite'])).code, 0)
 })
 
-test('a peer whose time is up stops cleanly and says so', async () => {
+test('a peer stops cleanly when its timeout expires, and reports that', async () => {
   const peer = await program.start('timed', '--timeout', '2s')
   const [code] = (await once(peer.process, 'exit')) as [number]
   assert.equal(code, 124)

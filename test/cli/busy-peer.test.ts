@@ -1,4 +1,4 @@
-// A peer on a machine that is busy: it takes the connection, and its answer is long in coming.
+// Commands against a peer on a busy machine, which accepts the connection but is slow to respond.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -15,7 +15,7 @@ import { Home } from '../../src/peer/home/home.ts'
 import { lockHome } from '../../src/peer/home/lock.ts'
 import { remotePeer } from '../../src/peer/http-client/remote-peer.ts'
 
-test('a peer that lives and is slow is called busy, and one whose process is gone is none', async (t) => {
+test('a slow peer is reported as busy, and one whose process has exited as not running', async (t) => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.after(() => {
@@ -36,7 +36,7 @@ test('a peer that lives and is slow is called busy, and one whose process is gon
   assert.equal(await ask(2 ** 30), false)
 })
 
-test('a command waits for a peer that has the home and does not answer yet', async (t) => {
+test('a command waits for a peer that has locked the home directory and does not answer yet', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-starting-'))
   t.after(() => rm(directory, { recursive: true, force: true }))
   const home = new Home(directory)

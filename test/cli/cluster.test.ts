@@ -1,6 +1,6 @@
-// A cluster of real processes, as the README tells it: members, names on all of them, a conflict and its merge, a minority
-// that is refused, members that die and come back, one that leaves and one that is forgotten. The two sides of a conflict
-// are made by running them one after the other.
+// A cluster of real processes, as the README describes it: listing members, replicating names, merging a conflict,
+// refusing a minority, and members that crash and restart, leave, or are forgotten. A conflict is produced by running
+// its two sides one after the other.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -32,7 +32,7 @@ before(async () => {
   for (const peer of peers) assert.equal((await alive(peer)).length, names.length)
 })
 
-test('members shows everybody, with zone, capacity and share', async () => {
+test('members lists every member with its zone, capacity and share', async () => {
   const { lines } = await ben().run('members')
   assert.deepEqual(lines.map(({ peerId }) => peerId).toSorted(), peers.map(({ peerId }) => peerId).toSorted())
   assert.equal(lines.filter(({ self }) => self).length, 1)
@@ -41,7 +41,7 @@ test('members shows everybody, with zone, capacity and share', async () => {
   for (const { state, zone, capacity } of lines) assert.deepEqual([state, zone, capacity], ['joined', 'home', 100e9])
 })
 
-test('a name that is set on one is read on all, and stands for content', async () => {
+test('a name that is set on one member can be read on all, and resolves to content', async () => {
   const added = await anna().run('add', join(import.meta.dirname, '../../LICENSE'))
   const cid = String(added.lines[0]?.cid)
   const set = await anna().run('name', 'set', 'team/handbook', cid, '-w', 'all')
@@ -61,7 +61,7 @@ test('a name that is set on one is read on all, and stands for content', async (
   )
 })
 
-test('a name that is given while adding stands for content in every command', async () => {
+test('a name that is given while adding works as a REF in every command', async () => {
   const added = await anna().run('add', join(import.meta.dirname, '../../LICENSE'), '--name', 'team/licence')
   assert.equal(added.code, 0, added.stderr)
   const [{ cid, name } = {}] = added.lines
@@ -80,7 +80,7 @@ test('a name that is given while adding stands for content in every command', as
   assert.match(next.stderr, new RegExp(`team/licence showed ${cid} before, which stays`))
 })
 
-test('compare and set writes only over what was seen', async () => {
+test('compare-and-set writes only if the version is unchanged', async () => {
   const first = await anna().run('name', 'set', 'motd', 'one', '--if-version', 'none')
   const version = String(first.lines[0]?.version)
   assert.equal((await ben().run('name', 'set', 'motd', 'two', '--if-version', version)).code, 0)
@@ -90,7 +90,7 @@ test('compare and set writes only over what was seen', async () => {
   assert.equal((await get(cleo(), 'motd')).value, 'two')
 })
 
-test('a minority is refused when it is strict, and goes on when it is not; conflicts are shown until merged', async () => {
+test('a minority refuses strict operations and accepts others; conflicts are shown until merged', async () => {
   await Promise.all([ben().end('SIGKILL'), cleo().end('SIGKILL')])
   const strict = await anna().run('name', 'set', 'door', 'red', '--strict')
   assert.equal(strict.code, 4)
@@ -117,7 +117,7 @@ test('a minority is refused when it is strict, and goes on when it is not; confl
   assert.ok(history.lines.some(({ value }) => value === 'green'))
 })
 
-test('what was acknowledged survives kill -9 of two of three, at once', async () => {
+test('acknowledged writes survive a simultaneous kill -9 of two of three members', async () => {
   const written = await Promise.all(
     Array.from({ length: 20 }, (_, index) =>
       peers[index % 3]!.run('name', 'set', `log/${index}`, `line ${index}`, '-w', 'quorum'),
@@ -134,7 +134,7 @@ test('what was acknowledged survives kill -9 of two of three, at once', async ()
   }
 })
 
-test('watch tells of changes as they happen', async () => {
+test('watch reports changes as they happen', async () => {
   const child = program.spawn(['--home', cleo().home, '--json', 'name', 'watch', 'news/'])
   const seen: string[] = []
   child.stdout?.on('data', (data) => seen.push(String(data)))
@@ -176,7 +176,7 @@ test('a lost member can be forgotten, one that is alive cannot', async () => {
   assert.equal((await get(anna(), 'door', '-r', 'all')).acks, 1)
 })
 
-test('a machine that was forgotten is told so, and comes back as a new member', async () => {
+test('a forgotten machine reports that it was forgotten, and rejoins as a new member', async () => {
   const line = String((await anna().run('invite')).lines[0]?.line)
   peers[1] = await program.again('ben', ben())
   const old = ben().peerId
@@ -197,7 +197,7 @@ test('a machine that was forgotten is told so, and comes back as a new member', 
   assert.equal((await get(ben(), 'door', '-r', 'all')).value, 'violet')
 })
 
-test('a peer does not begin to leave while nobody could take over what it keeps', async () => {
+test('a peer does not begin to leave while no other member can take over its data', async () => {
   const lone = await program.start('lone')
   assert.equal((await lone.run('name', 'set', 'only/copy', 'here')).code, 0)
   const refused = await lone.run('leave')

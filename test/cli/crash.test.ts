@@ -1,5 +1,5 @@
-// Commands and peers that are killed outright on their way, as by a power cut or an impatient user. Running the command again
-// finishes the work; what is then there is what was added, and every block in the store is sound.
+// Commands and peers that are killed while they work, as by a power cut or an impatient user. Running the command again
+// finishes the work. The stored content then matches the input, and every block is intact.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -123,7 +123,7 @@ test('peers that are killed while they add and fetch start again and finish', as
   )
 })
 
-test('a command waits while another one has the home', async () => {
+test('a command waits while another one has locked the home directory', async () => {
   const home = new Home(program.path('busy'))
   await home.make()
   const release = await lockHome({ home, clock: systemClock, random }, { doing: 'verify', waitMs: 0 })

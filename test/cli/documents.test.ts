@@ -1,4 +1,4 @@
-// Every command line that people are shown, in a document or as an example of --help, is one that the program takes.
+// The program accepts every command line that is shown in the documentation or as an example in --help.
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { test } from 'node:test'
@@ -65,7 +65,7 @@ for (const path of [
     test(`${path} shows commands that the program takes`, async () => assert.deepEqual(await refused(lines), []))
 }
 
-test('the examples of --help are commands that the program takes', async () => {
+test('the program accepts every example in --help', async () => {
   const lines: string[] = []
   for (const leaf of leavesOf(program())) {
     const help: string[] = []

@@ -1,5 +1,5 @@
 // A newcomer's commands with real processes: `start --open`, the service operations of the running peer, and `risk`.
-// The service manager and the browser are stand-ins that write down how they were called.
+// The service manager and the browser are fakes that record how they were called.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { copyLines } from '../../src/cli/commands/folder-copies.ts'
-import { line } from '../../src/cli/commands/folder-versions.ts'
+import { changeLine } from '../../src/cli/commands/folder-versions.ts'
 
 test('a line break in a file name does not start another line of history', () => {
   const change = { at: '2026-12-24T18:00:00Z', machine: 'ben', change: 'deleted', path: 'a\nphotos  in step' }
-  assert.match(line(change), /^.* a\\u000aphotos {2}in step$/)
+  assert.match(changeLine(change), /^.* a\\u000aphotos {2}in step$/)
 })
 
 test('status prints proven copies and names lost files', () => {

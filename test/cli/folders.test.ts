@@ -1,4 +1,4 @@
-// Folders that live, as their users see them: processes with real disks, and what comes of changes on all of them.
+// Synchronized folders as users see them: real processes with real disks, and changes made on every machine.
 import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -62,7 +62,7 @@ before(async () => {
   ;[anna, ben] = (await program.cluster(['anna', 'ben'])) as [RunningPeer, RunningPeer]
 })
 
-test('a folder that is shared on one machine and opened on another is the same on both, whoever changes it', async () => {
+test('a shared folder stays identical on two machines, whichever of them changes it', async () => {
   assert.deepEqual(done(await anna.run('folder', 'share', here)), { name: 'photos', path: here })
   done(await ben.run('folder', 'open', 'photos', there))
   await isSame({ 'one.txt': 'one', sub: '/', 'sub/.hidden': 'two' })
@@ -77,7 +77,7 @@ test('a folder that is shared on one machine and opened on another is the same o
   )
 })
 
-test('a machine that was killed goes on where it was', async () => {
+test('a machine that was killed resumes synchronizing', async () => {
   await ben.end('SIGKILL')
   await writeFile(join(here, 'one.txt'), 'by anna')
   await writeFile(join(there, 'new.txt'), 'by ben')
@@ -85,7 +85,7 @@ test('a machine that was killed goes on where it was', async () => {
   await isSame({ 'one.txt': 'by anna', 'new.txt': 'by ben' })
 })
 
-test('what was deleted by mistake comes back with one command, and every version of a file is there', async () => {
+test('one command restores files that were deleted by mistake, and every version of a file is kept', async () => {
   await mkdir(join(here, 'sub'))
   await writeFile(join(here, 'sub', 'a'), 'first')
   const before = { 'one.txt': 'by anna', 'new.txt': 'by ben', sub: '/', 'sub/a': 'first' }
@@ -125,7 +125,7 @@ test('what was deleted by mistake comes back with one command, and every version
   assert.equal((await anna.run('folder', 'versions', 'photos', 'sub/a')).lines.length, 1)
 })
 
-test('whatever two machines do at the same time, and however often one is killed, both end with the same', async () => {
+test('two machines converge despite concurrent changes and repeated kills', async () => {
   const random = seededRandom(7)
   const names = ['one.txt', 'new.txt', 'r/a', 'r/b', 'r/s/a', 'sub/a']
   const texts = new Set<string>()
@@ -160,7 +160,7 @@ test('whatever two machines do at the same time, and however often one is killed
   await isSame({ 'one.txt': 'by anna', 'new.txt': 'by ben', sub: '/', 'sub/a': 'first' })
 })
 
-test('a folder that is closed keeps its files and hears of nothing more', async () => {
+test('a closed folder keeps its files and receives no more changes', async () => {
   done(await ben.run('folder', 'close', 'photos'))
   await writeFile(join(here, 'later.txt'), 'later')
   await waitOn(anna, ben)
@@ -169,7 +169,7 @@ test('a folder that is closed keeps its files and hears of nothing more', async 
   assert.equal((await ben.run('folder', 'status', 'photos')).code, 3)
 })
 
-test('a folder that is ended is closed everywhere, and its files stay', async () => {
+test('a removed folder is closed on all machines, and its files stay', async () => {
   done(await ben.run('folder', 'open', 'photos', there))
   await isSame({ 'one.txt': 'by anna', 'new.txt': 'by ben', sub: '/', 'sub/a': 'first', 'later.txt': 'later' })
   done(await ben.run('folder', 'rm', 'photos'))
@@ -178,7 +178,7 @@ test('a folder that is ended is closed everywhere, and its files stay', async ()
   assert.deepEqual((await anna.run('folder', 'ls')).lines, [])
 })
 
-test('a folder that was ended comes back from the trash with its versions, also where it never was', async () => {
+test('a removed folder is restored from the trash with its versions, even on a machine that never had it', async () => {
   const cleo = await program.start('cleo')
   done(await cleo.run('join', String(done(await anna.run('invite')).line)))
   const removed = async () => (await cleo.run('pin', 'ls', '--removed')).lines.map(({ label }) => label)
@@ -195,7 +195,7 @@ test('a folder that was ended comes back from the trash with its versions, also 
   done(await cleo.run('folder', 'rm', 'photos'))
 })
 
-test('what cannot be shared is refused with a reason', async () => {
+test('a path that cannot be shared is refused with a reason', async () => {
   await writeFile(program.path('file'), 'a file')
   for (const [path, why] of [
     [program.path('nowhere'), /there is no such file or folder/],
@@ -235,7 +235,7 @@ test('what cannot be shared is refused with a reason', async () => {
   assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, is being read for the first time/)
 })
 
-test('files that were added by reference are no copy of a folder that has the same', async () => {
+test('files added by reference do not count as a copy of a folder with the same content', async () => {
   const [card, album, opened] = ['card', 'album', 'album of ben'].map((name) => program.path(name)) as [
     string,
     string,
@@ -256,7 +256,7 @@ test('files that were added by reference are no copy of a folder that has the sa
   assert.equal(await referenced(), 0)
 })
 
-test('one command without a time undoes rm -rf of the folder itself, and private files stay private wherever they go', async () => {
+test('restore without a time undoes rm -rf of the whole directory, and private files keep their permissions', async () => {
   const keys = program.path('keys')
   await mkdir(join(keys, 'own'), { recursive: true, mode: 0o700 })
   await writeFile(join(keys, 'own', 'key'), 'secret', { mode: 0o600 })
@@ -283,13 +283,13 @@ test('one command without a time undoes rm -rf of the folder itself, and private
   }
 })
 
-test('a machine that only receives says so, and does not set the others back', async () => {
+test('a receive-only machine reports its mode, and does not roll back the others', async () => {
   done(await ben.run('folder', 'open', 'keys', program.path('keys of ben'), '--receive-only'))
   assert.equal(done(await ben.run('folder', 'status', 'keys')).mode, 'receive')
   assert.match((await ben.run('folder', 'restore', 'keys', '--at', '1s')).stderr, /change it on another one/)
 })
 
-test('undoing deletions leaves what was added and edited together with them', async () => {
+test('undoing deletions keeps the additions and edits that were made at the same time', async () => {
   const keys = program.path('keys')
   assert.equal((await anna.run('folder', 'restore', 'keys')).code, 2, 'the last deletions are undone already')
   await anna.end('SIGKILL')

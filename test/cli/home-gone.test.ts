@@ -1,5 +1,5 @@
-// A home that is replaced under a running peer: the peer says so instead of acknowledging what nobody would find again, ends by
-// itself, and leaves alone what lies in its place.
+// The home directory is replaced while its peer runs. The peer reports that instead of acknowledging writes that would
+// be lost, exits by itself, and does not touch the new directory.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { cp, readFile, rename, writeFile } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import { Program } from '../twins/program.ts'
 const program = await Program.open()
 after(() => program[Symbol.asyncDispose]())
 
-test('a peer whose home was replaced refuses, and ends', async () => {
+test('a peer whose home directory was replaced refuses writes and exits', async () => {
   const anna = await program.start('anna')
   await rename(anna.home, program.path('moved'))
   await cp(program.path('moved'), anna.home, { recursive: true, filter: (path) => !path.endsWith('.pulse') })

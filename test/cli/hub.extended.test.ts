@@ -1,12 +1,11 @@
-// A hub in real processes: it has the network key alone, brings two members together, and answers over HTTP who provides what.
-// Then it dies, and nothing that was there needs it: the members talk, and meet again after both were killed, one of
-// them with a new port.
+// A hub with real processes: it has only the network key, introduces two members, and answers provider queries over
+// HTTP. After the hub dies, the members still communicate, and reconnect after both were killed, one with a new port.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Home } from '../../src/peer/home/home.ts'
 import { hubToken } from '../../src/network/p2p/secrets/keys.ts'
 import { decodeSecrets, keysOf } from '../../src/network/p2p/secrets/secrets.ts'
+import { Home } from '../../src/peer/home/home.ts'
 import { Program, type RunningPeer } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -56,7 +55,7 @@ before(async () => {
   token = hubToken(keysOf(decodeSecrets(secret!).current).networkKey)
 })
 
-test('the index needs a token of the network, and says who provides what it was told', async () => {
+test('the index requires a network token, and lists the providers that were announced to it', async () => {
   assert.match(String(hub!.routing), /^http:\/\/127\.0\.0\.1:\d+$/)
   const url = `${hub!.routing}/routing/v1/providers/${cid}`
   assert.equal((await fetch(url)).status, 401)
@@ -72,13 +71,13 @@ test('the index needs a token of the network, and says who provides what it was 
   )
 })
 
-test('find shows all three ways, and the hub was learnt from its connection', async () => {
+test('find shows all three lookup methods, and the hub was discovered through its connection', async () => {
   await until('the hub has told', async () => (await vias(ben!)).includes(`hub ${anna!.peerId}`))
   const found = await vias(ben!)
   for (const via of ['ring', 'peers', 'dht']) assert.ok(found.includes(`${via} ${anna!.peerId}`), found.join())
 })
 
-test('the API of a peer answers the same questions to programs of its machine', async () => {
+test('the API of a peer answers the same routing queries for local programs', async () => {
   const response = await fromApi(ben!, `/routing/v1/providers/${cid}`)
   const { Providers } = (await response.json()) as { Providers: { ID: string }[] }
   assert.ok(Providers.some(({ ID }) => ID === anna!.peerId))
@@ -91,7 +90,7 @@ test('the API of a peer answers the same questions to programs of its machine', 
   assert.ok(anna!.addresses.some((address) => address.startsWith(Peers[0]?.Addrs[0] ?? 'none')))
 })
 
-test('a light client, which knows nobody but a hub by its URL, finds through it and fetches', async () => {
+test('a light client that knows only the URL of a hub finds providers through it and fetches', async () => {
   const joined = await program.run(program.path('carl'), ['join', await invite(anna!)])
   assert.equal(joined.code, 0, joined.stderr)
   for (const setting of [
@@ -109,7 +108,7 @@ test('a light client, which knows nobody but a hub by its URL, finds through it 
   assert.equal(await carl.end('SIGTERM'), 0)
 })
 
-test('without the hub the members talk, and meet again after both were killed, one with a new port', async () => {
+test('members communicate without the hub, and reconnect after both were killed, one with a new port', async () => {
   await hub!.end('SIGKILL')
   assert.equal((await ben!.run('cat', cid)).code, 0)
   await Promise.all([anna!.end('SIGKILL'), ben!.end('SIGKILL')])
@@ -129,7 +128,7 @@ test('without the hub the members talk, and meet again after both were killed, o
   assert.equal((await ben!.run('get', cid, '-o', program.path('got'))).code, 0)
 })
 
-test('a hub that comes back is met and asked again, with another port too, and stops when it is told to', async () => {
+test('a restarted hub is used again, even on another port, and stops on request', async () => {
   const listen = String(hub!.addresses[0]).replace(/\/p2p\/.*/, '')
   hub = await program.start('hub', '--listen', listen, '--hub', '--routing', '127.0.0.1:0')
   await until('ben has met it', async () => (await connections(ben!)).includes(hub!.peerId))

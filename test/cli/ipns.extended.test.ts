@@ -45,7 +45,7 @@ test('a name is published on one peer, and is a REF on the other', async () => {
   assert.equal((await ben!.run('name', 'publish', value, '--lifetime', '1s')).code, 2)
 })
 
-test('the open network has no names of a cluster, and IPNS all the same', async () => {
+test('the open network has no cluster names, but IPNS works', async () => {
   const carl = await program.start('carl', '--network', 'open')
   const dora = await program.start('dora', '--network', 'open', '--bootstrap', String(carl.addresses[0]))
   const added = await carl.run('add', license)

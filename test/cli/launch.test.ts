@@ -1,4 +1,4 @@
-// What the launcher runs: a checkout that has changed must never run what was made from it before.
+// Which code the launcher runs. A checkout that has changed must never run a bundle that was built before the change.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -58,7 +58,7 @@ test('an installed package runs its bundle; a checkout does so only while nothin
   assert.equal(await runs(), 'source')
 })
 
-test('compiled code is kept once, and used for nothing but the program that it was made of', async () => {
+test('compiled code is cached once, and used only for the bundle that it was compiled from', async () => {
   const program = join(top, 'program.js')
   const cache = join(top, 'kept/compiled')
   const text = (answer: number) => `(function (exports) { exports.answer = () => ${answer} })`

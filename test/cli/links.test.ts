@@ -1,5 +1,5 @@
-// Links as their maker uses them: a path of the disk becomes a URL that anybody can open, one in a shared folder follows it, and all are
-// there again after a crash.
+// Creating links from the command line: a local path becomes a URL that anybody can open, a link into a shared folder
+// follows its changes, and all links survive a crash.
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

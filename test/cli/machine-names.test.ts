@@ -1,4 +1,4 @@
-// What people read instead of PeerIds.
+// Text output shows machine names instead of peer IDs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../src/base/clock.ts'
@@ -15,7 +15,7 @@ const names = new Map<string, string>([
   [twin!, 'attic'],
 ])
 
-test('a machine is called by its name, in any sentence', () => {
+test('a peer ID is replaced by the machine name in any sentence', () => {
   assert.equal(withNames(`${laptop} does not answer; ask ${laptop}.`, names), 'laptop does not answer; ask laptop.')
 })
 
@@ -24,7 +24,7 @@ test('machines with the same name can be told apart', () => {
   assert.equal(shown, `attic (…${attic!.slice(-6)}) and attic (…${twin!.slice(-6)})`)
 })
 
-test('what is to be copied stays: addresses, and machines without a name', () => {
+test('peer IDs stay in addresses, and for machines without a name', () => {
   for (const text of [`/ip4/10.0.0.1/tcp/4101/p2p/${laptop}`, `/p2p/${laptop}/p2p-circuit`, stranger!])
     assert.equal(withNames(text, names), text)
 })

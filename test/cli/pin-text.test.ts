@@ -1,15 +1,15 @@
-// Pins as people read and ask for them: the line, the page and the preview, and flags that are no numbers.
+// The text output for pins (one line, the detailed view and the preview), and the parsing of their flags.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PinInfo } from '../../src/api/pins.ts'
 import {
-  exactPinLine,
   keepOptions,
   pinLine,
   pinPage,
   pinValue,
   previewText,
   removedLine,
+  verbosePinLine,
 } from '../../src/cli/pin-text.ts'
 import type { PeerId } from '../../src/core/peer.ts'
 
@@ -34,7 +34,7 @@ const pin: PinInfo = {
 const nowMs = new Date(2026, 11, 24, 18).getTime()
 const since = new Date(2026, 4, 3, 12).toISOString()
 
-test('a pin is a line: what it is, since when, from whom, and on how many machines', () => {
+test('the line of a pin shows its label, date, creator and number of machines', () => {
   const photos: PinInfo = { ...pin, label: 'photos', by: ben, since, held: 3, state: 'held', why: undefined }
   const line = (more: Partial<PinInfo>) => pinLine({ ...photos, ...more }, nowMs)
   assert.equal(line({}), 'photos, 2.0 KiB, 3 May, from 12D3ben, on 3 machines')
@@ -61,9 +61,9 @@ test('a pin is a line: what it is, since when, from whom, and on how many machin
   )
 })
 
-test('a pin for programs, and for who wants to know exactly', () => {
+test('a pin is formatted for pipes and for --verbose', () => {
   assert.equal(
-    exactPinLine({ ...pin, label: 'a' }),
+    verbosePinLine({ ...pin, label: 'a' }),
     'bafy  a  1 of 3 copies  2.0 KiB  waiting: waiting for a third member',
   )
   assert.equal(pinValue({ ...pin, label: 'a\n\tb\u001b[31m' }), 'bafy\ta\\u000a b\\u001b[31m')
@@ -71,7 +71,7 @@ test('a pin for programs, and for who wants to know exactly', () => {
   assert.equal(removedLine({ ...pin, label: 'a' }, nowMs), 'a, 2.0 KiB, can be restored until 1 January 2030')
 })
 
-test('a pin is a page, with every place, what is to go and until when', () => {
+test('the detailed view of a pin shows every holder, the remaining bytes and the expiry', () => {
   assert.equal(
     pinPage(pin, nowMs),
     [
@@ -89,7 +89,7 @@ test('a pin is a page, with every place, what is to go and until when', () => {
   assert.match(pinPage(alone, nowMs), /^bafy\n {2}1 of 3 copies, held\n.*\n {2}held by 12D3ben\n/)
 })
 
-test('a preview says what moves where, and what will be short', () => {
+test('a preview shows what would be copied where, and how many pins would lack copies', () => {
   const preview = { change: 'leave', peerId: ben, pins: 2, bytes: 3_072, short: 1 } as const
   assert.equal(
     previewText({ ...preview, byPeer: { [cleo]: 3_072 }, unreached: [ben] }),
@@ -107,7 +107,7 @@ test('a preview says what moves where, and what will be short', () => {
   )
 })
 
-test('flags are numbers and times, or an error that names them', () => {
+test('flags are parsed as numbers and times, and an error names the invalid flag', () => {
   assert.deepEqual(keepOptions({ copies: '3', wait: '16' }), { copies: 3, wait: 16, expiresMs: undefined })
   for (const given of ['0', '17', '-1', '1.5', 'all', '', 'NaN'])
     assert.throws(() => keepOptions({ copies: given }), { code: 'REQUEST_INVALID', message: /--copies/ }, given)

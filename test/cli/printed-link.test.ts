@@ -1,4 +1,4 @@
-// The link with which `start` lets people into the page: whoever starts a peer gets it, whoever reads the journal of a service does not.
+// `start` prints a login link for the user who runs it, but never into the journal of a service, which others can read.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
-// A home that was brought back from a backup, while the others have what was written since. What it writes before it meets them
-// again must stand beside that: nothing acknowledged may be lost, neither theirs nor its own.
+// A home directory is restored from a backup, while the other members have the writes made since. Its writes before it
+// reconnects must be kept beside those: no acknowledged write may be lost on either side.
 import assert from 'node:assert/strict'
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { until } from '../twins/until.ts'
 const program = await Program.open()
 after(() => program[Symbol.asyncDispose]())
 
-test('what a restored home writes alone stands beside what was written before it was restored', async () => {
+test('offline writes from a restored home directory are kept beside those made since the backup', async () => {
   let [anna, ben] = (await program.cluster(['anna', 'ben'])) as [RunningPeer, RunningPeer]
   const set = async (name: string, value: string) => {
     const { code, stderr } = await anna.run('name', 'set', name, value)
@@ -44,7 +44,7 @@ test('what a restored home writes alone stands beside what was written before it
     }
 })
 
-test('no file of a shared folder goes because a home was restored that had written some of them', async () => {
+test('restoring a home directory from a backup loses no file that it had written to a shared folder', async () => {
   let [carla, dan] = (await program.cluster(['carla', 'dan'])) as [RunningPeer, RunningPeer]
   const folders = [program.path('photos'), program.path('photos of dan')] as const
   const [here, there] = folders

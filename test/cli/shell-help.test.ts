@@ -1,4 +1,4 @@
-// Completion, in the shell that every machine with the tests has, and the manual page.
+// Shell completion and the manual page. Completion is run only in bash, which every test machine has.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
@@ -14,14 +14,14 @@ COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _potluck; printf '%s\\n' "\${COMPREPL
   return stdout.trim().split('\n')
 }
 
-test('bash completes commands, commands of commands, and flags', async () => {
+test('bash completes commands, subcommands and flags', async () => {
   assert.deepEqual(await offered('potluck', 'do'), ['doctor'])
   assert.deepEqual(await offered('potluck', '--json', 'pin', 'l'), ['ls'])
   assert.deepEqual(await offered('potluck', 'add', 'pin', '--cop'), ['--copies'])
   assert.deepEqual(await offered('potluck', 'add', 'pho'), [''], 'files are the business of the shell')
 })
 
-test('every command is in the completion of fish and in the manual page, and no text steers either', () => {
+test('every command is in the fish completion and the manual page, with special characters escaped', () => {
   const all = program()
   all.command('odd').description("it's \\n odd\n.SH HARM")
   const [fish, page] = [completionFor('fish', all), manualPage(all, { version: '1', exits: '0 done' })]

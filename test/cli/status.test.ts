@@ -1,4 +1,4 @@
-// The few lines that answer whether all is safe.
+// The short output of `potluck status`, which says whether all data is safe.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Status } from '../../src/api/peer.ts'
@@ -19,7 +19,7 @@ const online: Status = {
   reachability: { kind: 'direct', addresses: [], relays: [], mapped: false, why: 'others reach this machine directly' },
 }
 
-test('a healthy member is told in five lines, the answer first', () => {
+test('the status of a healthy member has five lines, with the verdict first', () => {
   assert.deepEqual(shortText(online).split('\n'), [
     'safe: every folder and pin has its copies',
     '2 of 3 machines are here; nas is away',
@@ -29,7 +29,7 @@ test('a healthy member is told in five lines, the answer first', () => {
   ])
 })
 
-test('what is not safe is said first and loudly, with what to do', () => {
+test('unsafe data is reported first and prominently, with what to do', () => {
   const safety = { check: 'copies', ok: false, message: '3 pins are on one machine alone', mend: 'invite another' }
   const lines = shortText({ ...online, safety, troubles: ['attic runs twice'] }).split('\n')
   assert.deepEqual(lines.slice(0, 3), [
@@ -39,7 +39,7 @@ test('what is not safe is said first and loudly, with what to do', () => {
   ])
 })
 
-test('a machine that is no member speaks of no copies, and one that does not run says how to start it', () => {
+test('a non-member reports no copies, and a stopped machine says how to start it', () => {
   const hub = { ...online, safety: undefined, members: 0, replicas: undefined }
   assert.equal(shortText(hub).split('\n')[0], 'laptop has stored 2.0 KiB')
   assert.match(shortText(offline), /2\.0 KiB .*\/srv\/potluck\nno peer is running: start one/)

@@ -1,4 +1,4 @@
-// Where output goes: readers that leave early, targets that are no files, and names that try to look like more than one.
+// Unusual output conditions: readers that exit early, targets that are not regular files, and names with newlines.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,7 +15,7 @@ async function added(path: string): Promise<string> {
   return String((await program.run(home, ['add', '--no-pin', path])).lines[0]?.cid)
 }
 
-test('messages that nobody reads any more do not end the work', async () => {
+test('a command keeps working after the reader of its messages has exited', async () => {
   const folder = program.path('with a pipe')
   await mkdir(folder)
   for (const name of ['a', 'b']) execFileSync('mkfifo', [`${folder}/${name}`])
@@ -25,7 +25,7 @@ test('messages that nobody reads any more do not end the work', async () => {
   assert.deepEqual(await once(child, 'exit'), [0, null])
 })
 
-test('export writes into a pipe that is there, and leaves it there', async () => {
+test('export writes into an existing pipe without replacing it', async () => {
   const file = program.path('file')
   await writeFile(file, 'content')
   const cid = await added(file)
@@ -42,7 +42,7 @@ test('export writes into a pipe that is there, and leaves it there', async () =>
   assert.deepEqual(await readdir(folder), ['pipe'])
 })
 
-test('get writes into what is no file, and leaves it there', async () => {
+test('get writes into a special file without replacing it', async () => {
   const added = await program.run(home, ['add', '--no-pin', '-'], Buffer.from('content'))
   const cid = String(added.lines[0]?.cid)
   const pipe = program.path('pipes/pipe')
@@ -58,7 +58,7 @@ test('get writes into what is no file, and leaves it there', async () => {
       assert.equal((await program.run(home, ['get', cid, '-o', output, ...flags])).stdout, 'content')
 })
 
-test('a name with a line end is one line of a listing', async () => {
+test('a name with a newline takes one line in a listing', async () => {
   const folder = program.path('names')
   await mkdir(folder)
   await writeFile(`${folder}/one\ntwo`, '')

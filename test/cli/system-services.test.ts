@@ -1,5 +1,5 @@
-// What the managers of services are told. Nothing is installed: tests must not change what runs on a machine, so that a played systemctl
-// believes everything.
+// The files and commands that are generated for service managers. Tests must not change what runs on a machine, so
+// nothing is installed: a fake systemctl accepts every command.
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -54,14 +54,14 @@ test('a service is installed, installed again, and removed', async () => {
   assert.match((await type('remove')).stderr, /there is no service potluck/)
 })
 
-test('root gets a service of the system, and another home one of its own', () => {
+test('root gets a system service, and another home directory gets a separate service', () => {
   const service = serviceFor({ ...anna, uid: 0 }, { ...options, home: '/srv/big disk', isDefaultHome: false })!
   assert.equal(service.file, '/etc/systemd/system/potluck-bigdisk.service')
   assert.match(service.text, /WantedBy=multi-user.target/)
   assert.equal(service.linger, undefined)
 })
 
-test('odd names of homes steer neither systemd nor launchd', () => {
+test('special characters in the path of the home directory are escaped for systemd and launchd', () => {
   const odd = { ...options, home: '/srv/100% "$HOME" \\ <b>&' }
   const unit = serviceFor(anna, odd)!.text
   assert.ok(unit.includes('"--home" "/srv/100%% \\"$$HOME\\" \\\\ <b>&" "start"'), unit)
@@ -69,7 +69,7 @@ test('odd names of homes steer neither systemd nor launchd', () => {
   assert.ok(plist.includes('<string>/srv/100% "$HOME" \\ &lt;b&gt;&amp;</string>'), plist)
 })
 
-test('systemd gets a program that it refuses to name through the shell, and no line break', () => {
+test('a program whose path systemd rejects is run through the shell, and line breaks are escaped', () => {
   for (const node of ["/home/o'brien/node", '/home/pc$/node', '/home/WORK\\anna/node']) {
     const unit = serviceFor(anna, { ...options, home: '/srv/a\nb', command: [node] })!.text
     assert.match(unit, /^ExecStart="\/bin\/sh" "-c" "exec \\"\$\$@\\"" "potluck" "\/home\/.*\/node" "--home"/m)
@@ -77,7 +77,7 @@ test('systemd gets a program that it refuses to name through the shell, and no l
   }
 })
 
-test('where nothing starts services there is none', () => {
+test('there is no service on a system without a service manager', () => {
   assert.equal(serviceFor({ ...anna, hasSystemd: false }, options), undefined)
   assert.equal(serviceFor({ ...anna, platform: 'freebsd' }, options), undefined)
 })

@@ -1,5 +1,5 @@
-// Two machines, as the README tells it: one adds a folder with odd names, the other joins by one line, finds it and fetches
-// it. Then the things that users do next: resume, pin, collect, verify, export, import.
+// Two machines, as the README describes: one adds a directory with unusual names, and the other joins with an invite,
+// finds it and fetches it. The later tests cover resuming, pins, garbage collection, verify, export and import.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises'
@@ -36,19 +36,19 @@ before(async () => {
   ])
 })
 
-test('the first line of start says who and where', () => {
+test('the first line of start gives the peer ID and the addresses', () => {
   assert.match(anna.peerId, /^12D3KooW/)
   assert.match(String(anna.addresses[0]), /^\/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\/12D3KooW/)
   assert.match(anna.api, /^http:\/\/127\.0\.0\.1:\d+$/)
 })
 
-test('the other peer finds it', async () => {
+test('the other peer finds the added directory', async () => {
   const found = await ben.run('find', cid)
   assert.equal(found.code, 0, found.stderr)
   assert.ok(found.lines.some(({ peerId }) => peerId === anna.peerId))
 })
 
-test('the other peer gets it, every name and byte', async () => {
+test('the other peer fetches the directory with every name and byte intact', async () => {
   const target = program.path('fetched')
   const got = await ben.run('get', cid, '-o', target)
   assert.equal(got.code, 0, got.stderr)
@@ -78,7 +78,7 @@ test('paths, ranges and listings', async () => {
   assert.equal(missing.stdout, '')
 })
 
-test('a pin keeps it through gc; without one it goes, on every member', async () => {
+test('pinned content survives gc, and unpinned content is deleted on every member', async () => {
   const blocksOf = async (peer: RunningPeer) => {
     await peer.run('gc')
     const [{ store } = {}] = (await peer.run('status')).lines
@@ -99,7 +99,7 @@ test('a pin keeps it through gc; without one it goes, on every member', async ()
   assert.equal((await anna.run('add', folder)).lines[0]?.cid, cid)
 })
 
-test('copies that nobody can hold are asked for, told, and not waited for', async () => {
+test('asking for more copies than the members can hold gives a note, and waiting for them fails', async () => {
   const [leaf] = (await anna.run('ls', cid)).lines.filter(({ name }) => name === 'large.bin')
   const many = await anna.run('pin', 'add', String(leaf?.cid), '--copies', '4')
   assert.equal(many.code, 0, many.stderr)
@@ -155,7 +155,7 @@ test('stdin is a file like any other', async () => {
   assert.equal(old.lines[0]?.cid, 'Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD')
 })
 
-test('a hash alone needs no content in the store, and pins none that is there', async () => {
+test('--only-hash needs no content in the store, and does not pin content that is there', async () => {
   const home = program.path('hashing')
   const hash = async (text: string) => {
     const { code, stderr, lines } = await program.run(home, ['add', '--only-hash', '-'], Buffer.from(text))
@@ -169,7 +169,7 @@ test('a hash alone needs no content in the store, and pins none that is there', 
   assert.equal((await program.run(home, ['cat', elsewhere])).code, 6)
 })
 
-test('a peer killed outright starts again with all it had, a second one in its home is refused', async () => {
+test('a killed peer restarts with all its data, and a second peer in its home directory is refused', async () => {
   await anna.end('SIGKILL')
   anna = await program.start('anna')
   assert.equal((await anna.run('verify')).code, 0)

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises'
 import { typePages } from './typing.ts'
 
 const names = await readdir(new URL('../../docs', import.meta.url), { recursive: true })
-// Who leaves or is shut out is missing afterwards.
+// This page comes last, because its commands remove members from the cluster.
 const last = 'reference/cluster.md'
 const pages = names.filter((name) => name.endsWith('.md') && name !== last).sort()
 

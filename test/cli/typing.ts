@@ -1,6 +1,6 @@
-// Every command line of the documents is typed: each page goes from its first line to its last, as a reader would, in one cluster of
-// real peers. What stands for something in a page (CID, `potluck1-…`, an address) is replaced by the real thing, and files that it
-// speaks of are there. A new page is taken by itself; what it needs besides is written down here.
+// Runs every command line of the documentation, each page from top to bottom as a reader would, in one cluster of real
+// peers. Placeholders (CID, `potluck1-…`, an address) are replaced by real values, and the files that a page mentions
+// are provided. A new page is included automatically; any extra setup that it needs belongs here.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { after, test } from 'node:test'

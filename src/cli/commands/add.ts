@@ -1,13 +1,13 @@
-// `potluck add`: files, folders and streams into the store. Paths are made absolute here, because the running peer, which
-// reads them, works in another folder.
+// `potluck add`: adds files, directories and streams to the store. Paths are made absolute here, because the running
+// peer that reads them has another working directory.
 import { resolve } from 'node:path'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
+import { requireName } from '../../content/records/names.ts'
 import { parseRef } from '../../core/ref.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { addEach } from '../../peer/operations/add-each.ts'
-import { requireName } from '../../content/records/names.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { copiesText, keepFlags, keepOptions, offloadFlag } from '../pin-text.ts'
@@ -58,12 +58,12 @@ export const registerAdd: Register = (parent) =>
       const { output, signal } = context
       const { pin, onlyHash, name, ...rest } = flags
       if (name !== undefined) requireNamable(name, paths, flags)
-      const wish = keepOptions(given, output)
+      const pinOptions = keepOptions(given, output)
       const needsPeer = (pin && !onlyHash) || name !== undefined
       await using peer = needsPeer
         ? await context.runningPeer()
         : await (onlyHash ? context.readingPeer('add') : context.anyPeer('add'))
-      const options: AddOptions = { pin, onlyHash, ...only(rest), ...wish }
+      const options: AddOptions = { pin, onlyHash, ...addOptionsOf(rest), ...pinOptions }
       const add = (path: string, how: LongOptions) =>
         peer.add(path === '-' ? process.stdin : resolve(path), { ...options, ...how })
       let misnamed = 0
@@ -73,11 +73,11 @@ export const registerAdd: Register = (parent) =>
         misnamed += added.misnamed
         const document = { ...added, path, ...(name !== undefined && { name }) }
         const named = name === undefined ? '' : `  named ${name}`
-        // Without waiting nobody has confirmed anything yet.
-        const waited = wish.wait !== undefined || flags.offload
+        // Show the copies only if the command has waited for them; otherwise no holder has confirmed one yet.
+        const waited = pinOptions.wait !== undefined || flags.offload
         const copies = waited && isPinned(added) ? `  ${copiesText(added)}` : ''
         const text = `${added.cid}  ${oneLine(path)}  (${formatSize(added.size)})${copies}${named}`
-        // Programs take the first CID for that of the first path, and so on.
+        // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
         await output.result(document, text, follows ? added.cid : undefined)
         if (added.note) output.say(added.note)
         if (before !== null && before !== added.cid && isCid(before))
@@ -106,7 +106,7 @@ function isPinned(added: Added): added is Added & { copies: number; held: number
   return added.copies !== undefined && added.held !== undefined
 }
 
-// Unlike a pipe, such a file has content, so that whoever relies on the exit code must hear of it.
+// The error message for entries with non-UTF-8 names. Unlike skipped pipes they have content, so the command fails.
 function incomplete(misnamed: number): string {
   const what = misnamed === 1 ? '1 file or folder was' : `${misnamed} files or folders were`
   return `everything else was added, but ${what} left out: names that are not UTF-8 cannot be kept; rename them and add again`
@@ -118,7 +118,7 @@ function requireNamable(name: string, paths: string[], { onlyHash }: AddFlags): 
   if (onlyHash) throw new NodeError('REQUEST_INVALID', '--only-hash stores nothing that --name could stand for')
 }
 
-function only({
+function addOptionsOf({
   reference,
   profile,
   hidden,

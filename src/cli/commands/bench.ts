@@ -1,16 +1,16 @@
-// `potluck bench`: measures this machine's potluck beside what limits it. The measuring itself is in src/bench; here are
-// the flags, a folder to work in, and what is printed.
+// `potluck bench`: measures potluck on this machine against the limits of the hardware and against other programs. The
+// benchmarks are in src/lab/bench; this file has the flags, the working directory and the output.
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseSize, parseTime } from '../../core/units.ts'
 import { diskError } from '../../content/files/errors.ts'
+import { parseSize, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import type { Context } from '../context.ts'
 import { count, define, type Register } from '../define.ts'
 
-/** Pins of the driver that `bench repair` lets plan. */
+/** The number of pins for which `bench repair` measures a coordinator's planning. */
 const plannedPins = 100_000
 
 const defaultRuns: Record<string, string> = { repair: '1', folder: '1', mount: '3', work: '3' }
@@ -128,7 +128,7 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
   }
 }
 
-/** Those that tell how potluck does beside others, unless one is named. */
+/** Returns the named benchmark. Without a name, returns the default set, which compares potluck with other programs. */
 async function benchesNamed([name]: string[]) {
   const { benchAdd } = await import('../../lab/bench/add.ts')
   const { benchCompare, benchEtcd } = await import('../../lab/bench/compare.ts')
@@ -145,10 +145,10 @@ async function benchesNamed([name]: string[]) {
   const { benchRest } = await import('../../lab/bench/rest.ts')
   const { benchS3 } = await import('../../lab/bench/s3.ts')
   const { benchWork } = await import('../../lab/bench/work.ts')
-  const beside = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
-  if (name === undefined) return Object.entries(beside)
+  const defaultSet = { compare: benchCompare, add: benchAdd, line: benchLine, rest: benchRest }
+  if (name === undefined) return Object.entries(defaultSet)
   const all = {
-    ...beside,
+    ...defaultSet,
     fetch: benchFetch,
     records: benchRecords,
     etcd: benchEtcd,

@@ -1,17 +1,17 @@
-// `potluck export` and `potluck import`: content as CAR files, to and from every other IPFS program.
+// `potluck export` and `potluck import`: exchange content with other IPFS programs as CAR files.
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Readable } from 'node:stream'
 import type { Peer } from '../../api/operations.ts'
 import { systemRandom } from '../../base/random.ts'
-import { lastName } from '../../core/ref.ts'
-import { formatSize } from '../../core/units.ts'
 import { carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
+import { lastName } from '../../core/ref.ts'
+import { formatSize } from '../../core/units.ts'
 import type { Context } from '../context.ts'
 import { define, onAnyPeer, type Register } from '../define.ts'
 import { sourceAt } from '../source.ts'
-import { pour, type Target, targetAt } from '../target.ts'
+import { type Target, targetAt, writeToStream } from '../target.ts'
 
 export const registerCar: Register = (parent) => {
   define(parent, {
@@ -52,7 +52,7 @@ export const registerCar: Register = (parent) => {
   })
 }
 
-/** What surely holds the header of a CAR with one root. */
+/** Enough bytes to contain the header of a CAR with one root. */
 const headerBytes = 4_096
 
 async function writeCar(
@@ -72,8 +72,8 @@ async function writeCar(
     }
   }
   if (target === 'place') await writeWhole({ random: systemRandom }, path, counted())
-  else await pour(output, { path, target }, counted())
-  // A name says nothing of the CID that it stands for; the CAR does.
+  else await writeToStream(output, { path, target }, counted())
+  // The REF may be a name, so read the root CID from the CAR's header.
   const [root] = await carRoots(Readable.from([beginning]))
   return { cid: String(root), size }
 }

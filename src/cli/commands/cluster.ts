@@ -1,13 +1,13 @@
-// `potluck peers`, `connect`, `invite`, `join` and `rotate`: meeting other machines. All but `join` need a running peer, whose
-// connections they speak of.
+// `potluck peers`, `connect`, `invite`, `join` and `rotate`: connecting to other machines and admitting them to the
+// cluster. All but `join` need a running peer.
 
 import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import type { Role } from '../../core/rights.ts'
 import { formatTime } from '../../core/units.ts'
+import { inviteFor } from '../../network/members/problems.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
-import { inviteFor } from '../../network/members/problems.ts'
 import { isInteractive } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -33,7 +33,7 @@ export const registerCluster: Register = (parent) => {
   define(parent, {
     name: 'connect',
     args: '<address>',
-    summary: 'connect to a peer now',
+    summary: 'connect to a peer now; a hub is remembered',
     examples: ['potluck connect /ip4/192.168.1.20/tcp/4101/p2p/12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [address = '']) => {
       const connected = await peer.connect(address, { signal })
@@ -88,7 +88,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   if (offered.length > 0 && isInteractive()) await warnOfRoles({ peer, output, signal })
   const chosen = await choosePrivate(offered, 'the new machine', signal)
   const invited = await peer.invite({ signal, hub, zone, ...terms, folders: chosen.length > 0 ? chosen : folders })
-  // An earlier release that ignores these options would answer with the cluster secret.
+  // A running peer of an older version ignores these options, and returns an unrestricted invite with the secret.
   if (!invited.role && [folders, ...Object.values(terms)].some((term) => term !== undefined))
     throw new NodeError('PEER_OUTDATED', 'the running peer does not support roles; restart it with this release')
   if (zone !== undefined && invited.zone === undefined)
@@ -121,7 +121,10 @@ function foldersFlag(values: readonly string[] | undefined): InviteOptions['fold
   return names?.length === 1 && names[0] === 'all' ? 'all' : names
 }
 
-/** An invite also works where folders cannot be listed, as on a hub. */
+/**
+ * The private folders that this machine can grant. Errors are ignored, because an invite must also work where folders
+ * cannot be listed, as on a hub.
+ */
 async function grantable({ peer, signal }: OnPeer): Promise<ListedFolder[]> {
   const all = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
   return all.filter((folder) => folder.private && !folder.readOnly)

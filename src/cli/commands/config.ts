@@ -32,7 +32,7 @@ export const registerConfig: Register = (parent) =>
       output.say(
         isAtOnce
           ? `in force from now on${condition}`
-          : await context.advised(
+          : await context.adaptAdvice(
               "in force from the next 'potluck start' on; a running peer keeps the old value",
               'restart',
             ),

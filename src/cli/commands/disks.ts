@@ -1,4 +1,4 @@
-// `potluck disk`: where this machine stores its blocks. The commands also work on the home while no peer runs.
+// `potluck disk`: manages the disks on which this machine stores blocks. The commands also work without a running peer.
 import { resolve } from 'node:path'
 import type { DiskInfo } from '../../api/disks.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -53,7 +53,7 @@ export const registerDisks: Register = (parent) => {
   })
 }
 
-/** An empty argument, as an unset variable gives, must not name the working directory. */
+/** Refuses an empty argument, such as an unset shell variable, which would resolve to the working directory. */
 function localPath(given: string): string {
   if (given === '') throw new NodeError('REQUEST_INVALID', 'the path of a disk cannot be empty')
   return resolve(expandPath(given))

@@ -1,11 +1,11 @@
-// `potluck folder grant`, `revoke`, `key` and `recover`: who reads a private folder, and how it comes back when all readers are
-// lost.
+// `potluck folder grant`, `revoke`, `key` and `recover`: manage the readers of a private folder, and recover it after
+// all its readers are lost.
 
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { counted, formatSize } from '../../core/units.ts'
 import { FilesError } from '../../content/files/errors.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { leftOutTexts, lossReasons } from '../../peer/operations/folders/recovered-text.ts'
 import { define, onPeer, type Register } from '../define.ts'

@@ -2,13 +2,13 @@
 import type { ExistingFiles } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import { counted } from '../../core/units.ts'
 import { FilesError } from '../../content/files/errors.ts'
+import { counted } from '../../core/units.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'
 import { shownTime } from './folder-versions.ts'
 
-/** Lines of one kind in a status; `--json` has more. */
+/** The maximum number of lines of each kind in a status. `--json` lists more. */
 const linesMost = 20
 
 export function registerFolderChecks(folder: Parameters<Register>[0], statusText: (info: FolderInfo) => string): void {
@@ -71,7 +71,7 @@ export function checkLines(
   return lines.map((line) => `  ${line}`)
 }
 
-/** Reports what became of the files that were in a directory before. */
+/** Reports what happened to the files that a directory already had when a folder was opened in it. */
 export function sayExisting(
   output: Pick<Output, 'say'>,
   name: string,

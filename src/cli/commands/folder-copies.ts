@@ -3,7 +3,7 @@ import type { FolderInfo } from '../../api/folders.ts'
 import type { Replication } from '../../api/pins.ts'
 import { counted, formatSize } from '../../core/units.ts'
 
-/** Paths in one list; `--json` has more. */
+/** The maximum number of paths shown in each list. `--json` lists more. */
 const pathsMost = 20
 
 const deselectingText = {

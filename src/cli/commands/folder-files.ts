@@ -1,5 +1,5 @@
-// `potluck folder put`, `delete`, `undelete`, `mv`, `mkdir` and `settle`: changing a shared folder through the running peer, such as from a script or over SSH. Where the
-// folder is open on a disk, the tools for files do the same.
+// `potluck folder put`, `delete`, `undelete`, `mv`, `mkdir` and `settle`: change a folder through the running peer, as
+// from a script or over SSH. If the folder has a local directory, ordinary file tools have the same effect.
 import { basename } from 'node:path'
 import type { FileFailure } from '../../api/folder-files.ts'
 import { counted, formatSize } from '../../core/units.ts'

@@ -1,5 +1,5 @@
-// `potluck folder set NAME --private`: asking before keys or links are affected, and the sentences about a conversion.
-// folder-set.ts has the command.
+// The confirmation prompt and the messages for making a folder private. The command, `potluck folder set --private`, is
+// defined in folder-set.ts.
 
 import type { Affected, Converted } from '../../api/folder-conversion.ts'
 import type { FolderInfo } from '../../api/folders.ts'
@@ -26,7 +26,10 @@ export function consequenceLines({ affected, locked, unasked }: Converted): stri
   ]
 }
 
-/** True if the user has agreed to what is affected, false if nothing is. Throws CONFIRMATION_NEEDED. */
+/**
+ * Returns true if the user has confirmed the effects on keys, links and locks, and false if there are none. Throws
+ * CONFIRMATION_NEEDED.
+ */
 export async function confirmPrivate(
   { folders, output, signal }: { folders: PeerFolders; output: Output; signal: AbortSignal },
   name: string,
@@ -45,7 +48,7 @@ export function privateText({ changed, readers }: Converted): string {
   return `is ${changed ? 'now' : 'already'} private, read by ${readers.join(', ')}`
 }
 
-/** `isListed`: the user has just seen what is affected. */
+/** Reports the effects of making a folder private. With `isListed`, the affected keys and links are not repeated. */
 export function sayConverted(
   output: Output,
   name: string,

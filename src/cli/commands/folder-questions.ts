@@ -1,5 +1,6 @@
-// The questions about private folders that `setup`, `invite`, `ui --pair` and `folder share` ask on a terminal. No answer grants
-// access by default.
+// The questions about folders that `setup`, `invite`, `ui --pair` and `folder share` ask on a terminal. The default
+// answer never grants access.
+
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -9,6 +10,7 @@ import type { SetupChange } from '../../api/setup.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { withDownloadConsent } from '../../peer/operations/folders/downloads.ts'
 import { hiddenText, possibleNamesake } from '../../peer/operations/folders/hidden-text.ts'
 import { type FolderQuestions, listHidden } from '../../peer/operations/setup/folders.ts'
 import { agrees, isInteractive } from '../agree.ts'
@@ -21,6 +23,7 @@ export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestio
       output.warn(oneLine(possibleNamesake(name, hidden)))
       return (await agrees('Create a separate folder of that name instead?', signal)) === true
     },
+    downloads: (sentence) => agrees(oneLine(`${sentence}. Continue?`), signal),
     async wantsPrivate(name) {
       const members = await Array.fromAsync(peer.members({ signal }))
       if (!members.some(({ role, state }) => role === 'storage' && state === 'joined')) return false
@@ -30,7 +33,10 @@ export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestio
   }
 }
 
-/** The option `yes` for a new folder. Throws CONFIRMATION_NEEDED if the user declines. */
+/**
+ * Asks for confirmation if a private folder that this machine cannot read may have the same name. Returns the `yes`
+ * option for creating the folder. Throws CONFIRMATION_NEEDED if the user declines.
+ */
 export async function confirmNewFolder(on: OnPeer, name: string): Promise<true | undefined> {
   const hidden = isInteractive() ? await listHidden(on.peer, { name, signal: on.signal }) : []
   if (hidden.length === 0) return undefined
@@ -38,7 +44,19 @@ export async function confirmNewFolder(on: OnPeer, name: string): Promise<true |
   throw new NodeError('CONFIRMATION_NEEDED', 'no folder was created')
 }
 
-/** Asks for each folder, and returns the IDs of those that were chosen. */
+/**
+ * Runs `attempt`, with a confirmation if it would download files from a cloud service. With `yes` it only warns. Throws
+ * DOWNLOAD_NEEDED if the user declines.
+ */
+export function confirmDownload<T>(on: OnPeer, yes: unknown, attempt: (download?: boolean) => Promise<T>): Promise<T> {
+  const announce = async (sentence: string): Promise<boolean> => {
+    on.output.warn(oneLine(sentence))
+    return true
+  }
+  return withDownloadConsent(attempt, yes ? announce : folderQuestions(on).downloads)
+}
+
+/** Asks for each folder whether `recipient` should get access, and returns the chosen IDs; none without a terminal. */
 export async function choosePrivate(
   folders: readonly ListedFolder[],
   recipient: string,
@@ -52,13 +70,13 @@ export async function choosePrivate(
   return chosen
 }
 
-/** After a join: proposes a directory for each private folder that has none, and names what is left. */
+/** After a join, offers a directory for each private folder that is not open here, and lists those that stay closed. */
 export async function offerGranted({ peer, output, signal }: OnPeer): Promise<SetupChange[]> {
   const changes: SetupChange[] = []
   for (const folder of await Array.fromAsync(peer.folders.list({ signal }))) {
     if (!folder.private || folder.files !== null) continue
     const path = join(homedir(), basename(folder.name))
-    // Another machine has chosen the name, and programs run what they find in dot directories.
+    // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.
     const mayOffer = isInteractive() && !basename(path).startsWith('.') && (await isUnused(path))
     const opened =
       mayOffer &&

@@ -1,4 +1,5 @@
-// `potluck folder set`: changes the settings of a shared folder. Retention applies to all machines, lean mode and the path to this one.
+// `potluck folder set` and `merge`: change the settings of a folder, or merge it into another. Lean mode and the path
+// apply only to this machine, and the other settings to all machines.
 
 import { resolve } from 'node:path'
 import type { FolderInfo } from '../../api/folders.ts'

@@ -1,5 +1,5 @@
-// `potluck folder snapshot`, `snapshots`, `locks` and `dismiss`, and the lines of `folder status` about snapshots and mass changes.
-// `folder restore` and `folder diff` accept the labels.
+// `potluck folder snapshot`, `snapshots`, `locks` and `dismiss`, and the lines of `folder status` about snapshots and
+// mass changes (deletions or rewrites of many files). folder-versions.ts restores and compares snapshots.
 import type { LockedData, LockedFolderInfo, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import { shellWord } from '../../base/shell-word.ts'

@@ -1,5 +1,5 @@
-// `potluck folder versions`, `diff`, `restore` and `purge`: what a folder was before, and the way back. Times are those of the clocks of
-// the machines that made the changes.
+// `potluck folder versions`, `diff`, `restore` and `purge`: list, restore and delete earlier versions. The time of each
+// change comes from the clock of the machine that made it.
 
 import { resolve } from 'node:path'
 import type { RestoredFolder } from '../../api/folder-restore.ts'
@@ -38,7 +38,7 @@ export const registerVersions: Register = (folder) => {
     summary: 'list the history of a folder or a path in it, newest first',
     examples: ['potluck folder versions photos', 'potluck folder versions photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', file]) => {
-      for await (const one of peer.folders.versions(name, file, { signal })) await output.result(one, line(one))
+      for await (const one of peer.folders.versions(name, file, { signal })) await output.result(one, changeLine(one))
     }),
   })
   define(folder, {
@@ -53,7 +53,8 @@ export const registerVersions: Register = (folder) => {
       if ((since ?? label) === undefined) throw new NodeError('REQUEST_INVALID', 'say since when: --since 2h')
       await using peer = await context.runningPeer()
       const { atMs, snapshot } = await pointInHistory({ peer, output, signal }, name, ['--since', since], label)
-      for await (const one of peer.folders.diff(name, atMs, { snapshot, signal })) await output.result(one, line(one))
+      for await (const one of peer.folders.diff(name, atMs, { snapshot, signal }))
+        await output.result(one, changeLine(one))
     },
   })
   registerRestore(folder)
@@ -171,16 +172,16 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredF
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
   const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))
   if (file === undefined) {
-    // Changes that a wrong clock has dated ahead come first in the list, and must not hide those that were made since.
+    // Changes that a wrong clock has dated in the future are listed first, and must not hide more recent deletions.
     const found = await Promise.all(
       [Number.POSITIVE_INFINITY, systemClock.nowMs() + times.folderClockSlackMs].map((latestMs) =>
         beforeDeletions(peer, name, latestMs, signal),
       ),
     )
     const atMs = found[1] ?? found[0]
-    // The folder itself may have gone before anything in it was missed.
+    // A folder is paused if its whole directory has disappeared, possibly before any deletion was recorded.
     if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
-    // A deletion by a clock that was behind is not the last in the list. It is undone at any time.
+    // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given.
     const nowMs = systemClock.nowMs()
     const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
     if (
@@ -207,10 +208,13 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
   throw new NodeError('REQUEST_INVALID', `nothing has happened to '${file}'`)
 }
 
-/** Deletions with no longer pause between them are taken for one mistake. */
-const togetherMs = 10_000
+/** Deletions that are at most this far apart count as one mistake, and are undone together. */
+const deletionGapMs = 10_000
 
-/** Undefined unless the last that happened to a folder were deletions. */
+/**
+ * Returns a time just before the latest series of deletions, or undefined if the latest change was not a deletion.
+ * Changes dated after `latestMs` are ignored.
+ */
 async function beforeDeletions(
   peer: Peer,
   name: string,
@@ -226,25 +230,25 @@ async function beforeDeletions(
       seen++
       if (atMs > latestMs || suspect) continue
       newestMs ??= atMs
-      // All that one look at a disk has found has one time.
+      // All changes from one scan have the same time, so an edit among them does not end the series.
       if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
       if (firstMs === undefined && atMs < newestMs) return undefined
-      // As early as may be: folders without files are in no list of changes.
-      if (change !== 'deleted' || (firstMs ?? atMs) - atMs > togetherMs)
-        return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - togetherMs))
+      // Choose the earliest time possible, because deletions of empty directories are not listed.
+      if (change !== 'deleted' || (firstMs ?? atMs) - atMs > deletionGapMs)
+        return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - deletionGapMs))
       firstMs = atMs
     }
     if (seen < most) return firstMs && firstMs - 1
   }
 }
 
-export function line({ at, machine, change, path, size, renamedFrom, suspect }: FolderChange): string {
+export function changeLine({ at, machine, change, path, size, renamedFrom, suspect }: FolderChange): string {
   const origin = renamedFrom === undefined ? '' : `  (renamed from ${oneLine(renamedFrom)})`
   const note = suspect ? '  (may be damaged; never current)' : origin
   return `${shownTime(Date.parse(at))}  ${machine}  ${change}  ${oneLine(path)}${change === 'deleted' ? '' : `  ${formatSize(size)}`}${note}`
 }
 
-/** As the clock on the wall of whoever reads it says. */
+/** Formats a time as `2026-12-24 18:00:00`, in the local time zone. */
 export function shownTime(atMs: number): string {
   return new Date(atMs).toLocaleString('sv')
 }

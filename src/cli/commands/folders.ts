@@ -1,5 +1,5 @@
-// `potluck folder`: folders that are the same on several machines. Each command is one operation of the running peer; paths are of this
-// machine, as the peer's home is.
+// `potluck folder`: synchronizes folders between machines. Each command calls one operation of the running peer. That
+// peer runs on this machine, so local paths can be passed to it.
 
 import { basename, resolve } from 'node:path'
 import type { FolderEntry } from '../../api/folder-files.ts'
@@ -17,11 +17,11 @@ import { copyLines } from './folder-copies.ts'
 import { registerFolderFiles } from './folder-files.ts'
 import { registerFolderLocal, warnMissing } from './folder-local.ts'
 import { convertingLines } from './folder-private.ts'
-import { confirmNewFolder, sayHidden } from './folder-questions.ts'
+import { confirmDownload, confirmNewFolder, sayHidden } from './folder-questions.ts'
 import { leanFlag, readsText, registerFolderMerge, registerFolderSet, retentionText } from './folder-set.ts'
 import { massChangeLines, registerFolderSnapshots, snapshotLines } from './folder-snapshots.ts'
 import { registerFolderThumbnail } from './folder-thumbnail.ts'
-import { line, registerVersions } from './folder-versions.ts'
+import { changeLine, registerVersions } from './folder-versions.ts'
 
 interface Flags {
   name?: string
@@ -48,7 +48,8 @@ Getting started:
 export const registerFolders: Register = (parent) => {
   const folder = parent.command('folder').description('synchronize folders between machines, with version history')
   folder.addHelpText('after', gettingStarted)
-  registerOpenings(folder)
+  registerShare(folder)
+  registerOpen(folder)
   registerCreate(folder)
   registerListings(folder)
   registerFolderSet(folder)
@@ -60,7 +61,7 @@ export const registerFolders: Register = (parent) => {
   registerFolderSnapshots(folder)
   registerFolderFiles(folder)
   registerFolderThumbnail(folder)
-  registerEnds(folder)
+  registerCloseAndRemove(folder)
 }
 
 const keepFlag: [string, string] = ['--keep <time>', 'how long versions are kept (default: 30d)']
@@ -74,7 +75,9 @@ const yesFlag: [string, string] = [
   'create it even if a private folder that this machine cannot read may have the same name',
 ]
 
-const registerOpenings: Register = (folder) => {
+const downloadHelp = 'download files from a cloud without asking'
+
+const registerShare: Register = (folder) => {
   define(folder, {
     name: 'share',
     args: '<path>',
@@ -85,7 +88,7 @@ const registerOpenings: Register = (folder) => {
       privateFlag,
       leanFlag,
       ...oneWay,
-      yesFlag,
+      ['--yes', `${downloadHelp}, and ${yesFlag[1]}`],
     ],
     examples: ['potluck folder share ~/photos', 'potluck folder share ~/Documents --name team/papers --keep 90d'],
     async action(context, [path = ''], flags) {
@@ -96,7 +99,9 @@ const registerOpenings: Register = (folder) => {
       const options = { name, keepMs, lean, mode: modeOf(flags), private: flags.private as true | undefined, signal }
       const yes =
         flags.yes === true || (await confirmNewFolder({ peer, output, signal }, name ?? basename(resolve(path))))
-      const shared = await peer.folders.share(resolve(path), { ...options, yes })
+      const shared = await confirmDownload({ peer, output, signal }, flags.yes, (download) =>
+        peer.folders.share(resolve(path), { ...options, yes, download }),
+      )
       await output.result(shared, `${shared.name}  ${shared.path}`)
       if (shared.note) output.warn(oneLine(`warning: ${shared.note}`))
       const word = shellWord(shared.name)
@@ -108,12 +113,20 @@ const registerOpenings: Register = (folder) => {
       )
     },
   })
+}
+
+const registerOpen: Register = (folder) => {
   define(folder, {
     name: 'open',
     args: '<name> [path]',
     summary:
       'synchronize a shared folder to this machine; existing files at the path are merged into it, and none is deleted',
-    flags: [['--only <subpath...>', "keep only these paths here; 'folder select' changes them"], leanFlag, ...oneWay],
+    flags: [
+      ['--only <subpath...>', "keep only these paths here; 'folder select' changes them"],
+      leanFlag,
+      ...oneWay,
+      ['--yes', downloadHelp],
+    ],
     examples: [
       'potluck folder open photos',
       'potluck folder open team/papers ~/Documents',
@@ -121,8 +134,11 @@ const registerOpenings: Register = (folder) => {
     ],
     action: onPeer(async ({ peer, output, signal }, [name = '', path = basename(name)], flags) => {
       const { only, lean } = flags as Flags
-      const opened = await peer.folders.open(name, resolve(path), { only, lean, mode: modeOf(flags), signal })
+      const opened = await confirmDownload({ peer, output, signal }, flags.yes, (download) =>
+        peer.folders.open(name, resolve(path), { only, lean, mode: modeOf(flags), download, signal }),
+      )
       await output.result(opened, `${opened.name}  ${opened.path}`)
+      if (opened.note) output.warn(oneLine(`warning: ${opened.note}`))
       warnMissing(output, opened.missing)
       sayExisting(output, opened.name, opened)
     }),
@@ -204,7 +220,7 @@ const registerListings: Register = (folder) => {
   })
 }
 
-const registerEnds: Register = (folder) => {
+const registerCloseAndRemove: Register = (folder) => {
   define(folder, {
     name: 'close',
     args: '<name>',
@@ -274,27 +290,30 @@ function text({
     ...copyLines(checks),
     ...(disk && disk.shared + disk.besides > 0 ? [`  ${costs(disk)}`] : []),
     ...behind.map(({ machine, files, bytes, why }) => {
-      // What was deleted is lacked too.
+      // A machine that has missed only deletions lacks no bytes, so count changes instead.
       const amount = bytes ? `${counted(files ?? 0, 'file')}, ${formatSize(bytes)}` : counted(files ?? 0, 'change')
       const lacks = files === null ? 'may lack something' : `lacks ${amount}`
       return `  ${machine} ${lacks}: ${why}`
     }),
-    // Held files end the list, and have lines of their own.
+    // Held files are at the end of `problems`, and `checkLines` prints them.
     ...problems
       .slice(0, problems.length - (checks.held?.paths.length ?? 0))
       .map(({ path, why }) => `  not shared: ${path}: ${why}`),
     ...checkLines(name, checks),
     ...conflicts.map(({ path }) => `  conflict: ${path}`),
-    ...changes.map((change) => `  ${line(change)}`),
+    ...changes.map((change) => `  ${changeLine(change)}`),
     ...snapshotLines(checks),
-    // A running peer of an older release does not report it.
+    ...(checks.systemFiles?.length
+      ? [`  system files are left out ('!NAME' in .potluckignore shares one): ${checks.systemFiles.join(', ')}`]
+      : []),
+    // A running peer of an older release does not report `keep`.
     ...(keep ? [`  ${retentionText({ keep, keepLimit, ...checks })}`] : []),
     ...(checks.reads === 'available' ? [`  ${readsText(checks.reads)}`] : []),
   ]
   return lines.map(oneLine).join('\n')
 }
 
-/** What a folder takes besides its files. */
+/** Describes the disk space that a folder uses in addition to its files. */
 function costs({ shared, besides, versions, snapshots }: NonNullable<FolderInfo['disk']>): string {
   const kept = snapshots === undefined ? '' : `, ${formatSize(snapshots)} for snapshots`
   const more = `${formatSize(besides)} besides its files (${formatSize(versions)} for earlier versions${kept})`

@@ -1,5 +1,5 @@
-// Reads `--at`, `--since` and `--snapshot`. The first two take a time or the label of a snapshot, and refuse a word that is both.
-// Any member can create a label, so one must never silently take the place of a time.
+// Reads `--at`, `--since` and `--snapshot`. The first two take a time or the label of a snapshot, and refuse a value
+// that is both. Any member can create a snapshot, so a label such as `yesterday` must not silently override a time.
 import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -12,7 +12,10 @@ interface Point {
   snapshot: string | undefined
 }
 
-/** One of `typed` and `label` must be given. Throws REQUEST_INVALID. */
+/**
+ * Resolves the flags to a time or a snapshot. `typed` is the value of `--at` or `--since`, and `label` that of
+ * `--snapshot`; exactly one must be given. Throws REQUEST_INVALID.
+ */
 export async function pointInHistory(
   { peer, output, signal }: { peer: Peer; output: Pick<Output, 'say'>; signal: AbortSignal },
   name: string,
@@ -21,7 +24,7 @@ export async function pointInHistory(
 ): Promise<Point> {
   if (typed === undefined) return { atMs: 0, snapshot: label }
   if (label !== undefined) throw new NodeError('REQUEST_INVALID', `give either ${flag} or --snapshot`)
-  // The operation itself reports what is wrong with the folder, and an older peer has no snapshots.
+  // Ignore errors: the operation that follows reports problems with the folder, and an older peer has no snapshots.
   const all = await Array.fromAsync(peer.folders.snapshots(name, { signal })).catch(() => signal.throwIfAborted())
   const bare = (text: string): string => text.normalize('NFC').replace(/@.*/, '')
   const isLabel = all?.some((one) => bare(one.label) === bare(typed))

@@ -1,5 +1,5 @@
-// `potluck join`: joins a cluster, and says what of this machine its members can see from then on. It works with or without a
-// running peer.
+// `potluck join`: joins a cluster, and reports which of this machine's data its members can then read. It works with or
+// without a running peer.
 
 import type { Joined, Visible } from '../../api/cluster.ts'
 import { shellWord } from '../../base/shell-word.ts'
@@ -31,7 +31,7 @@ export const registerJoin: Register = (parent) =>
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
       const joined = await peer.join(line, { signal })
       const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
-      await output.result(joined, await context.advised(`joined; ${next}`))
+      await output.result(joined, await context.adaptAdvice(`joined; ${next}`))
       if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.command)
     },
   })

@@ -1,5 +1,5 @@
-// `potluck kit`: one printed page that brings back all private folders, and the commands that test and manage such pages.
-// All need a running peer; for a restore that is the peer of the new machine.
+// `potluck kit`: prints, tests, manages and uses recovery kits. A kit is one page that restores all private folders.
+// All commands need a running peer; for a restore that is the peer of the new machine.
 
 import { resolve } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
@@ -9,8 +9,8 @@ import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
-import { leftOutTexts, recoveredText, trashText } from '../../peer/operations/folders/recovered-text.ts'
 import { silentAddresses } from '../../peer/kits/silent.ts'
+import { leftOutTexts, recoveredText, trashText } from '../../peer/operations/folders/recovered-text.ts'
 import { agrees } from '../agree.ts'
 import { define, type OnPeer, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
@@ -123,7 +123,7 @@ const registerRestore: Register = (kit) =>
     action: onPeer(async ({ peer, output, signal }, words, { from, at, trash }) => {
       // The lines of a key may be pasted without quotes.
       const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
-      // An empty argument, as an unset variable gives, must not name the working directory.
+      // An empty argument, such as an unset shell variable, would resolve to the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
       const atMs = at === undefined ? undefined : pastFlag(output, '--at', String(at))
       const options = {
@@ -149,7 +149,10 @@ const registerRestore: Register = (kit) =>
     }),
   })
 
-/** Says what third parties learn if the key leads to a rendezvous. Returns the key without those addresses if the user declines. */
+/**
+ * If the key has rendezvous addresses, says what using them discloses to third parties. Returns the key, without those
+ * addresses if the user declines.
+ */
 async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
   const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
   const { unpackAddress } = await import('../../network/p2p/packed-address.ts')
@@ -187,7 +190,10 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: Ki
   return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
 }
 
-/** A terminal draws light on dark, and a printer dark on light. Capitals make the QR code smaller. */
+/**
+ * Formats the printable kit. Its QR code is inverted for paper, because a terminal draws light on dark and a printer
+ * dark on light. Uppercase text makes the code smaller.
+ */
 export function pageOf({ id, key, machine, maker, created, holders }: KitCreated, { isForPaper = false } = {}): string {
   const [secret = '', addresses] = key.split('.')
   const rows = addresses?.match(/.{1,72}/g) ?? []

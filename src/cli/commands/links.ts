@@ -1,4 +1,4 @@
-// `potluck link`: URLs that show a file or a folder to people without potluck. On a terminal there is a code to point a phone at.
+// `potluck link`: URLs that show a file or a folder to people without potluck. On a terminal it also prints a QR code.
 
 import { existsSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'
@@ -72,11 +72,11 @@ export const registerLinks: Register = (parent) => {
             throw error
           }))
       if (upload && !link.upload) {
-        // An earlier release ignores the option, and would show the directory.
+        // A peer of an older version ignores `upload`, and has made a link that exposes the directory. Revoke it.
         await peer.links.remove(link.url)
         throw new NodeError('PEER_OUTDATED', 'the running peer has no upload links; restart it with this release')
       }
-      // No phone could open it.
+      // Omit the QR code if only this machine can open the link.
       const code = link.opens === 'machine' ? '' : `\n\n${renderUnicodeCompact(link.url)}\n`
       await output.result(link, `${link.url}${code}`, link.url)
       output.say(about(link))
@@ -108,21 +108,24 @@ const registerManaging: Register = (link) => {
   })
 }
 
-/** A path in a shared folder is a place in that, which the link follows; anything else is added as it is. */
+/**
+ * Returns a REF for a local path. Inside a shared folder it is the path in that folder, so that the link follows
+ * changes. Any other path is added to the store, and the REF is its CID.
+ */
 async function refOfPath(
   peer: Peer,
   path: string,
   { upload, ...options }: LongOptions & { upload: boolean | undefined },
 ): Promise<string> {
   const { signal } = options
-  // On a machine that is no member there are no folders.
+  // Listing fails on a machine that is not a member, which has no folders.
   const folders = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
   const folder = folders.find((one) => one.path !== null && `${path}${sep}`.startsWith(`${one.path}${sep}`))
   if (folder)
     return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')
   if (upload)
     throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; 'potluck folder share' makes one`)
-  // The link keeps it.
+  // No pin is needed: the link protects the content from garbage collection.
   return (await peer.add(path, { ...options, pin: false })).cid
 }
 

@@ -1,11 +1,11 @@
-// `potluck members`, `role`, `leave` and `forget`: who belongs to this cluster, and how one goes. All speak of the running peer's
-// cluster, and so need one.
+// `potluck members`, `role`, `leave` and `forget`: list the members of the cluster, change their roles and remove them.
+// All need a running peer.
 
 import type { MemberInfo, RoleChanged } from '../../api/cluster.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
-import { parseRole } from '../../peer/home/parse-role.ts'
 import { spanText } from '../../peer/health/problems/problem.ts'
+import { parseRole } from '../../peer/home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { sayRotated } from './rotation-text.ts'
@@ -21,10 +21,10 @@ export const registerMembers: Register = (parent) => {
     examples: ['potluck members', 'potluck --json members'],
     action: onPeer(async ({ peer, output, signal }) => {
       const members = await Array.fromAsync(peer.members({ signal }))
-      // This machine first, then as people would look for the others.
+      // This machine first, then the others by name.
       const key = ({ self, name, peerId }: MemberInfo) => `${self ? 0 : 1}${name ?? peerId}`
       for (const member of members.sort((a, b) => key(a).localeCompare(key(b))))
-        await output.result(member, output.isVerbose ? exactLine(member) : line(member))
+        await output.result(member, output.isVerbose ? verboseLine(member) : line(member))
     }),
   })
   registerRole(parent)
@@ -51,12 +51,14 @@ export const registerMembers: Register = (parent) => {
   define(parent, {
     name: 'forget',
     args: '<peer>',
-    summary: 'remove a permanently lost member; its machine can rejoin only as a new peer',
+    summary: 'remove a permanently lost member, which can rejoin only as a new peer; or stop dialing a hub',
     flags: [['--accept-loss', 'proceed even if it is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
       await output.result(forgotten, `${forgotten.peerId} is forgotten`)
+      if (forgotten.hub)
+        return output.say('this machine no longer keeps dialing that hub; other machines that know it still do')
       output.say(
         "it still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' shuts it out",
       )
@@ -94,14 +96,17 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
   ]
 }
 
-/** These come last, as does the role in a cluster without roles, so that scripts find the earlier parts in their places. */
+/**
+ * The last fields of a member's line: the role in a cluster without roles, the presence, and when it was last seen.
+ * They come last so that the other fields keep the positions that scripts expect.
+ */
 function laterParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
   const agoMs = lastSeen === undefined ? undefined : Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))
   const seen = agoMs === undefined ? 'not seen by this machine' : `last seen ${spanText(agoMs)} ago`
   return [...(role ? [] : ['admin']), `presence ${presence ?? 'not set'}`, ...(liveness === 'alive' ? [] : [seen])]
 }
 
-/** `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
+/** For example, `attic, away, zone cellar, gives 100 GB, admin, presence always, last seen 3 h ago`. */
 function line(member: MemberInfo): string {
   const { peerId, self, role, state, liveness, zone, capacity, used, free, trouble } = member
   if (zone === '') return `${peerId}, ${role}, has never connected`
@@ -121,7 +126,7 @@ function line(member: MemberInfo): string {
   return (state === 'left' ? `${peerId}, has left` : parts.join(', ')) + (trouble ? `\n  ${trouble}` : '')
 }
 
-function exactLine(member: MemberInfo): string {
+function verboseLine(member: MemberInfo): string {
   const { peerId, self, role, state, liveness, zone, capacity, share, latencyMs, used, trouble } = member
   const seen = self ? 'this peer' : state === 'left' ? '' : liveness
   const latency = latencyMs === undefined ? '' : formatTime(latencyMs)

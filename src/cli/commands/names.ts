@@ -1,10 +1,11 @@
-// `potluck name`: names that all members keep, read and written with as many of them as the caller asks for. A conflict is
-// shown with all its values, and a version goes with every value, so that a script can write only over what it has seen.
+// `potluck name`: reads and writes the cluster's names, waiting for as many owners as the caller asks for. A conflict
+// is shown with all its values. Every value has a version, with which a script can make a write conditional. This file
+// also has `potluck recover`, which resumes strict operations after a majority is lost.
 
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
+import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { limits } from '../../core/limits.ts'
 import { NodeError } from '../../peer/home/errors.ts'
-import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { durationFlag } from '../typed-flags.ts'
@@ -244,7 +245,8 @@ function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
   return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
 }
 
-// One byte more than allowed is enough to be refused with the right sentence.
+// `-` reads stdin. Reading stops once the limit is exceeded, which is enough for the peer to refuse the value as too
+// large.
 async function givenValue(text: string): Promise<string> {
   if (text !== '-') return text
   const pieces: Uint8Array[] = []

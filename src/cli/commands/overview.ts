@@ -1,4 +1,4 @@
-// `potluck activity`, `search` and `space`: looking around, at what happened, where things are, and how full it became.
+// `potluck activity`, `search` and `space`: list recent events, search by name, and show disk usage over time.
 import type { Match, SpaceSample } from '../../api/overview.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -66,7 +66,7 @@ function spaceLine({ at, used, free }: SpaceSample): string {
   return `${momentOf(at)}  ${formatSize(used)} used${free === null ? '' : `, ${formatSize(free)} free`}`
 }
 
-/** Day and time as the clock of this machine shows them. */
+/** Formats a time as `2026-12-24 18:00`, in the local time zone. */
 function momentOf(iso: string): string {
   return new Date(iso).toLocaleString('sv').slice(0, -':00'.length)
 }

@@ -1,12 +1,12 @@
-// `potluck pin`: what must be kept, and in how many copies. A pin is added only once everything below it is here, so that
-// what is listed as held was whole when it was pinned.
+// `potluck pin`: manages which content the cluster keeps, and in how many copies. A pin is added only once all its
+// blocks are on this machine, so content that is listed as held was complete when it was pinned.
 
 import type { PinInfo } from '../../api/pins.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize } from '../../core/units.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { copiesText, exactPinLine, keepFlags, keepOptions, pinLine, pinValue, removedLine } from '../pin-text.ts'
+import { copiesText, keepFlags, keepOptions, pinLine, pinValue, removedLine, verbosePinLine } from '../pin-text.ts'
 
 export const registerPins: Register = (parent) => {
   const pin = parent.command('pin').description('manage pins, which keep content replicated in the cluster')
@@ -22,11 +22,11 @@ export const registerPins: Register = (parent) => {
     ],
     async action(context, refs, flags) {
       const { output, signal } = context
-      const wish = keepOptions(flags, output)
+      const pinOptions = keepOptions(flags, output)
       await using peer = await context.runningPeer()
       for (const ref of refs) {
-        const pinned = await peer.pinAdd(ref, { ...wish, signal, onProgress: output.progress })
-        await output.result(pinned, `${pinned.cid}  ${wish.wait === undefined ? 'pinned' : copiesText(pinned)}`)
+        const pinned = await peer.pinAdd(ref, { ...pinOptions, signal, onProgress: output.progress })
+        await output.result(pinned, `${pinned.cid}  ${pinOptions.wait === undefined ? 'pinned' : copiesText(pinned)}`)
         if (pinned.note) output.say(pinned.note)
       }
     },
@@ -57,7 +57,7 @@ export const registerPins: Register = (parent) => {
       )
     }),
   })
-  registerKept(pin)
+  registerRestoreAndList(pin)
   registerOrphans(pin)
 }
 
@@ -83,7 +83,7 @@ const registerOrphans: Register = (pin) => {
   })
 }
 
-const registerKept: Register = (pin) => {
+const registerRestoreAndList: Register = (pin) => {
   define(pin, {
     name: 'restore',
     args: '<ref...>',
@@ -109,7 +109,7 @@ const registerKept: Register = (pin) => {
     examples: ['potluck pin ls', 'potluck --verbose pin ls     with CIDs', 'potluck pin ls --removed'],
     action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false }) => {
       const line = removed === true ? removedLine : pinLine
-      const shown = (pin: PinInfo) => (output.isVerbose ? exactPinLine(pin) : line(pin, systemClock.nowMs()))
+      const shown = (pin: PinInfo) => (output.isVerbose ? verbosePinLine(pin) : line(pin, systemClock.nowMs()))
       for await (const pinned of peer.pinList({ removed: removed === true, signal }))
         await output.result(pinned, shown(pinned), output.isVerbose ? undefined : pinValue(pinned))
     }),

@@ -1,11 +1,12 @@
-// `potluck get`, `cat`, `ls`, `stat` and `find`: content out of the store, or from whoever has it.
+// `potluck get`, `cat`, `ls`, `stat` and `find`: read content from the store or from other peers, and find its
+// providers.
 import { resolve } from 'node:path'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, formatTime, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { pour, targetAt } from '../target.ts'
+import { targetAt, writeToStream } from '../target.ts'
 
 export const registerRead: Register = (parent) => {
   registerGet(parent)
@@ -42,7 +43,11 @@ const registerGet: Register = (parent) =>
       const target = await targetAt(path)
       await using peer = await context.readingPeer('get')
       if (target !== 'place') {
-        const size = await pour(output, { path, target }, peer.cat(ref, { signal, onProgress: output.progress }))
+        const size = await writeToStream(
+          output,
+          { path, target },
+          peer.cat(ref, { signal, onProgress: output.progress }),
+        )
         output.say(`${path}  ${formatSize(size)}`)
         return
       }

@@ -1,4 +1,4 @@
-// What commands say when the cluster has got a new secret, and about the members that have missed it.
+// The messages that commands print after the cluster secret was replaced, including which members did not receive it.
 import type { Rotated } from '../../api/cluster.ts'
 import { times } from '../../core/times.ts'
 import type { Output } from '../output.ts'
@@ -9,7 +9,7 @@ export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): vo
   if (missed.length > 0) output.say(missedHint(missed))
 }
 
-/** `invite`: the command that readmits them, if they are shut out. */
+/** `invite` is the command that readmits the `missed` members. Pass it only if the old secret no longer works. */
 export function missedHint(missed: string[], invite?: string): string {
   const days = times.rotationOverlapMs / 86_400_000
   const how = invite ? `each needs a new line of '${invite}'` : `they get it if they come back within ${days} days`

@@ -1,13 +1,16 @@
-// The questions of `potluck setup`. One that a flag has answered is not asked, Enter keeps what is set, and a wrong answer is asked for again.
-import { resolve } from 'node:path'
+// The questions of `potluck setup`. A question is skipped if a flag has answered it, and repeated after an invalid
+// answer. Enter keeps the current setting.
+
+import { existsSync } from 'node:fs'
+import { resolve, sep } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { SetupOptions } from '../../api/setup.ts'
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { hasBattery } from '../../peer/health/presence/battery.ts'
 import { mergeConfig, readSettings } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
-import { hasBattery } from '../../peer/health/presence/battery.ts'
 import { checkAnswers, isStorageTicket } from '../../peer/operations/setup/answers.ts'
 import { type Context, Interrupted } from '../context.ts'
 
@@ -20,7 +23,7 @@ export async function askForAnswers(
   using input = createInterface({ input: process.stdin, terminal: false })
   const lines = input[Symbol.asyncIterator]()
   let answers = flags
-  /** False if the answer was empty. */
+  /** Repeats a question until the answer is valid, and adds that to `answers`. Returns false for an empty answer. */
   const ask = async (question: string, read: (text: string) => SetupOptions): Promise<boolean> => {
     for (;;) {
       process.stderr.write(`${question} `)
@@ -63,8 +66,16 @@ export async function askForAnswers(
   return answers
 }
 
-/** A file manager quotes a directory that is dragged into the terminal. */
-const pathOf = (text: string): string => resolve(expandPath(text.replace(/^(['"])(.+)\1$/, '$2')))
+/**
+ * Converts an answer to an absolute path. It removes the quotes and escapes that a terminal adds when a directory is
+ * dragged into it. Backslashes are kept on Windows, and if the path exists with them.
+ */
+export function pathOf(text: string): string {
+  const [, quote, inner = text] = /^(['"])(.+)\1$/.exec(text) ?? []
+  const literal = resolve(expandPath(inner))
+  if (sep === '\\' || existsSync(literal)) return literal
+  return resolve(expandPath(quote === "'" ? inner.replaceAll("'\\''", "'") : inner.replace(/\\(.)/gu, '$1')))
+}
 
 function readPresence(text: string): SetupOptions {
   if (/^(y|yes|always)$/i.test(text)) return { presence: 'always' }

@@ -1,5 +1,5 @@
-// What `potluck setup` does and says. Unless a peer is running, it runs one in its own process until the answers are applied, so
-// that a wrong invite or directory fails before a service is installed.
+// The steps and messages of `potluck setup`. If no peer is running, the command runs one in its own process until the
+// answers are applied, so that a wrong invite or directory fails before a service is installed.
 
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -9,12 +9,12 @@ import { sleep, systemClock } from '../../base/clock.ts'
 import { CodedError } from '../../base/errors.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
+import { lingerWarning } from '../../peer/autostart/autostart.ts'
 import { readSettings } from '../../peer/home/config.ts'
 import { NodeError, RelayedError } from '../../peer/home/errors.ts'
 import { chooseFreePorts } from '../../peer/home/free-ports.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
 import { isTaken } from '../../peer/home/lock.ts'
-import { lingerWarning } from '../../peer/autostart/autostart.ts'
 import { reachHome } from '../../peer/operations/open.ts'
 import { applyAnswers, checkAnswers, isStorageTicket } from '../../peer/operations/setup/answers.ts'
 import { secondHome } from '../../peer/operations/setup/second-home.ts'
@@ -39,7 +39,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
       `${context.home.path} is for ${owner.name}: run 'potluck setup' as that user, without sudo`,
     )
   const isNew = (await context.home.readSecret('cluster.key')) === undefined
-  // An empty argument, as an unset variable gives, must not name the working directory.
+  // An empty argument, such as an unset shell variable, must not resolve to the working directory.
   const absolute = (path: string): string => path && resolve(expandPath(path))
   const invite = flags.invite === undefined ? undefined : (await readInvite([flags.invite], context)).line
   const given = { ...flags, invite, share: flags.share?.map(absolute), disk: flags.disk && absolute(flags.disk) }
@@ -56,7 +56,10 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   await showStatus(context, { ...(await settledStatus(context)), ...applied, ...service })
 }
 
-/** Before 0.4.0, 'sudo potluck service install' used root's home, which may have all of this user's data. */
+/**
+ * Warns, and asks whether to continue, if a system service uses another home directory. Before 0.4.0, 'sudo potluck
+ * service install' used root's, which may therefore have all of this user's data.
+ */
 async function warnOfSystemService({ autostart, home, output, signal }: Context): Promise<void> {
   const other = await autostart.otherSystemHome()
   if (other === undefined) return
@@ -135,7 +138,10 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
   )
 }
 
-/** A peer that has just started needs a moment to reach the others and to read its folders. */
+/**
+ * Polls the status until all members are online and the safety verdict is final, for at most `times.welcomeMs`. A peer
+ * that has just started needs a moment to reach the others and to read its folders.
+ */
 async function settledStatus(context: Context): Promise<Status> {
   const { signal } = context
   await using peer = await context.anyPeer('setup')

@@ -1,5 +1,5 @@
-// `potluck setup`: asks what a person knows about a machine, sets it up accordingly, installs the service and shows the status.
-// src/operations/setup has the steps.
+// `potluck setup`: asks a few questions about this machine, sets it up accordingly, installs the service and shows the
+// status. The steps are in setup-steps.ts and src/peer/operations/setup.
 import { define, type Register } from '../define.ts'
 
 export const registerSetup: Register = (parent) =>

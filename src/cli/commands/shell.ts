@@ -1,4 +1,4 @@
-// `potluck completion` and `potluck man`: what a shell and `man` want to know of the program.
+// `potluck completion` and `potluck man`: print a shell completion script and the manual page.
 import { NodeError } from '../../peer/home/errors.ts'
 import { version } from '../../peer/home/version.ts'
 import { define, exitHelp, type Register } from '../define.ts'

@@ -1,9 +1,9 @@
-// `potluck sim groups`: what planning, audits and metadata cost for content that fills very many groups.
-// Here are its flags and what is printed.
+// `potluck sim groups`: measures the cost of placement, audits and metadata for content with very many groups. This
+// file reads the flags and prints the result.
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import type { GroupsCost } from '../../lab/sim/scale/groups.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
 import { wholeNumber } from './sim-lookup.ts'
 import { gauge } from './sim-scale.ts'

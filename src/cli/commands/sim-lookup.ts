@@ -1,4 +1,5 @@
-// `potluck sim lookup`: how networks of up to ten million nodes find a record. Here are its flags and where its charts go.
+// `potluck sim lookup`: simulates record lookups in networks of up to ten million nodes. This file reads its flags and
+// writes its charts.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -39,7 +40,7 @@ export async function writeCharts(output: Output, folder: string, charts: Readon
   output.say(`wrote ${[...charts.keys()].join(', ')} to ${folder}`)
 }
 
-/** Reads a whole number that is not negative. */
+/** Returns a parser for a flag whose value is a non-negative integer. */
 export function wholeNumber(flag: string): (text: string) => number {
   return (text) => {
     const value = Number(text)
@@ -48,7 +49,7 @@ export function wholeNumber(flag: string): (text: string) => number {
   }
 }
 
-/** '25%' as a part of 1. */
+/** Parses a percentage of at most `most` into a fraction: '25%' gives 0.25. */
 export function shareOf(flag: string, text: string, most: number): number {
   const percent = Number(/^(\d+(?:\.\d+)?)%$/.exec(text.trim())?.[1])
   if (percent >= 0 && percent <= most) return percent / 100

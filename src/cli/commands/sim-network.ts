@@ -1,5 +1,5 @@
-// `potluck sim network`: the one simulation that simulates nothing but the machines. Its peers are real processes' peers
-// with real sockets, which src/bench runs; here are its flags, read strictly, and what is printed.
+// `potluck sim network`: unlike the other simulations, it runs real peers in real processes with real sockets, all on
+// this machine. src/lab/bench runs them; this file validates the flags and prints the result.
 import { parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
@@ -32,7 +32,7 @@ export async function simNetwork(output: Output, signal: AbortSignal, flags: Rec
     churnMs: within('minutes', text('minutes', '1'), { least: 0, most: minutesMax, whole: false }) * parseTime('1m'),
     restMs: parseTime('15s'),
     settleMs: parseTime('10s'),
-    // An announcement takes half a second of a core, and the lookups shall measure the network, not this machine.
+    // Keep the rate low: an announcement takes 0.5 s of CPU, and lookup times must reflect the network, not CPU load.
     asksPerSecond: 2,
     signal,
     say: (sentence) => output.say(sentence),

@@ -1,10 +1,10 @@
-// `potluck sim scale`: what a cluster costs its members as it grows. Here are its flags, what is refused before it begins, and how
-// the cost of a simulated member is measured.
+// `potluck sim scale`: measures the cost per member as a cluster grows. This file reads the flags, refuses sizes that
+// cannot be simulated, and measures CPU time and memory.
 import { limits } from '../../core/limits.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Output } from '../output.ts'
-import { keptBytes } from './kept-bytes.ts'
+import { retainedMemoryBytes } from './kept-bytes.ts'
 import { wholeNumber, writeCharts } from './sim-lookup.ts'
 
 export const scaleFlags: [flag: string, explain: string][] = [
@@ -12,7 +12,7 @@ export const scaleFlags: [flag: string, explain: string][] = [
 ]
 
 const tokenCounts = [16, 64, 256, 1_024, 4_096]
-/** A simulated member, and its part of the network. */
+/** The memory that one simulated member needs, including its share of the simulated network. */
 const memberBytes = 3_000_000
 
 export const gauge = {
@@ -20,7 +20,7 @@ export const gauge = {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1_000
   },
-  memoryBytes: keptBytes,
+  memoryBytes: retainedMemoryBytes,
 }
 
 export async function simScale(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {

@@ -1,12 +1,11 @@
-// `potluck sim sweep`: the announcer, with a million things to announce. Its table lies in a folder of its own, which goes with
-// the command. Here are the flags and
-// the folder.
+// `potluck sim sweep`: simulates announcing a million CIDs to the DHT. This file reads the flags, and stores the
+// announcer's table in a temporary directory that is deleted afterwards.
 import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { SweepOptions, SweepResult } from '../../lab/sim/sweep/run.ts'
 import type { Output } from '../output.ts'
-import { keptBytes } from './kept-bytes.ts'
+import { retainedMemoryBytes } from './kept-bytes.ts'
 import { shareOf, wholeNumber, writeCharts } from './sim-lookup.ts'
 
 export const sweepFlags: [flag: string, explain: string][] = [
@@ -16,7 +15,7 @@ export const sweepFlags: [flag: string, explain: string][] = [
 ]
 
 const cycles = 2
-/** Smaller sweeps come first, to compare with. */
+/** For comparison, smaller sweeps run first, with the number of CIDs divided by each of these. */
 const parts = [1_000, 100, 10]
 
 export async function simSweep(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {
@@ -48,7 +47,7 @@ async function sweepOnDisk(options: Omit<SweepOptions, 'table' | 'memoryBytes'>)
   try {
     await using catalog = await Catalog.open(folder)
     const table = new CatalogTable(catalog, 'announcements')
-    return await simulateSweep({ ...options, table, memoryBytes: keptBytes })
+    return await simulateSweep({ ...options, table, memoryBytes: retainedMemoryBytes })
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

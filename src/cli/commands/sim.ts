@@ -1,13 +1,13 @@
-// `potluck sim`: runs whole clusters in one process, with time, network and disks that are simulated, and says whether the
-// promises of the program held. The simulating itself is in src/sim; here are the flags and what is printed.
+// `potluck sim`: runs whole clusters in one process with simulated time, network and disks, and reports whether
+// potluck's guarantees held. The simulations are in src/lab/sim; this file has the flags and the output.
 import { formatTime } from '../../core/units.ts'
-import { NodeError } from '../../peer/home/errors.ts'
-import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { pairPrefix } from '../../lab/sim/claims/features.ts'
 import type { Preset, PresetName } from '../../lab/sim/peer/presets.ts'
 import type { PeerResult } from '../../lab/sim/peer/run.ts'
 import type { RunOptions } from '../../lab/sim/run.ts'
 import type { Outcome as SeedOutcome, SeedsOptions, SeedsReport } from '../../lab/sim/seeds.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { countBuffersAsHeap } from '../../peer/node/heap.ts'
 import { count, define, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { groupsFlags, simGroups } from './sim-groups.ts'
@@ -21,7 +21,7 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'claims', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'claims', 'records', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
@@ -33,11 +33,11 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--peers <count>',
-        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; claims, disks, locks: 3)',
+        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; claims, filesystems, disks, locks: 3)',
       ],
       [
         '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks: 60; rights: 40; claims: 24; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
+        'fault simulations: client operations per run (default 200; pool, disks: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
       ],
       [
         '--members <counts>',
@@ -45,7 +45,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--bug <name>',
-        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
+        'inject a bug that must be found; records: ack-before-fsync, wall-clock-wins, no-overlap, dots-per-key, two-proofs or minority-votes; pins: held-too-soon, trims-too-soon or names-blindly; pool: skips-a-block, drops-own-writes, never-releases or ignores-capacity; rights, kits: keeps-old-key, ignores-read-only, trusts-storage or asks-by-plain-cid; filesystems: rounds-file-ids; history: reuses-counters; claims: counts-unprinted-keys, snapshots-no-content or hides-the-trash; peer: those of pool, rights, history and claims, stages-nothing or overwrites-the-register',
       ],
       ['--plant <name>', 'the same as --bug'],
       ...networkFlags,
@@ -69,6 +69,7 @@ export const registerSim: Register = (parent) =>
       countBuffersAsHeap()
       const { presets } = await import('../../lab/sim/peer/presets.ts')
       if (name === 'records') await simRecords(output, signal, flags)
+      else if (name === 'filesystems') await simFileSystems(output, signal, flags)
       else if (Object.hasOwn(presets, name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
@@ -79,7 +80,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'pins', 'folders', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -90,7 +91,7 @@ type Flags = Record<string, unknown>
 interface Seeded<Bug extends string, Result extends SeedOutcome>
   extends Pick<SeedsOptions<Result>, 'storyOf' | 'onResult'> {
   name: string
-  /** Defaults, and the least number of peers. */
+  /** The default numbers of peers and steps, and the minimum number of peers. */
   size?: Pick<Preset, 'peers' | 'steps' | 'peersMin'>
   bugs: readonly Bug[]
   run(options: RunOptions & { bug: Bug | undefined }): Promise<Result>
@@ -102,7 +103,14 @@ async function simRecords(output: Output, signal: AbortSignal, flags: Flags): Pr
   const { runRecords, recordsStoryOf: storyOf } = await import('../../lab/sim/records/run.ts')
   const run = ({ bug, ...options }: RunOptions & { bug: (typeof bugs)[number] | undefined }) =>
     runRecords((ports) => startPeer(ports, { copies: 3, bug }), { ...options, disksLie: bug === 'ack-before-fsync' })
-  await tell(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
+  await printReport(output, await runSeeded({ name: 'records', bugs, run, storyOf }, output, signal, flags))
+}
+
+async function simFileSystems(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
+  const { fileSystemBugs: bugs, runFileSystems: run } = await import('../../lab/sim/folders/run.ts')
+  const { peerStoryOf: storyOf } = await import('../../lab/sim/peer/run.ts')
+  const size = { peers: 3, steps: 40, peersMin: 1 }
+  await printReport(output, await runSeeded({ name: 'filesystems', size, bugs, run, storyOf }, output, signal, flags))
 }
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
@@ -116,10 +124,10 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
     moved.most = Math.max(moved.most, needed > 0 ? bytes / needed : 0)
   }
   const report = await runSeeded({ name, size, bugs: size.bugs, run, storyOf, onResult }, output, signal, flags)
-  if (name !== 'pins') return await tell(output, report)
+  if (name !== 'pins') return await printReport(output, report)
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
   const explained = `moved ${factor.toFixed(2)} times the bytes that had to be, ${moved.most.toFixed(2)} times at most`
-  await tell(output, { ...report, moved }, explained)
+  await printReport(output, { ...report, moved }, explained)
 }
 
 async function runSeeded<Bug extends string, Result extends SeedOutcome>(
@@ -153,7 +161,7 @@ function bugOf<P extends string>(flags: Record<string, unknown>, bugs: readonly 
   return bug
 }
 
-async function tell(output: Output, report: SeedsReport & { moved?: unknown }, more?: string): Promise<void> {
+async function printReport(output: Output, report: SeedsReport & { moved?: unknown }, more?: string): Promise<void> {
   const { seeds, failures, operations, acknowledged, faults, simulatedHours, seconds } = report
   const ran = `${seeds} seeds, ${operations} operations (${acknowledged} acknowledged), ${faults} faults, ${simulatedHours.toFixed(1)} simulated hours in ${formatTime(seconds * 1000)}`
   const held = failures.length === 0 ? 'every promise held' : `${failures.length} failed`

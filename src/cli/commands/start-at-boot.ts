@@ -1,13 +1,14 @@
-// `potluck service`: starts the peer of this home with the machine, and again when it fails.
+// `potluck service`: manages the service that starts this peer at boot or login, and restarts it after a failure.
 
 import { sleep, systemClock } from '../../base/clock.ts'
 import { times } from '../../core/times.ts'
+import { lingerWarning } from '../../peer/autostart/autostart.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Ports } from '../../peer/home/free-ports.ts'
 import { isTaken } from '../../peer/home/lock.ts'
-import { lingerWarning } from '../../peer/autostart/autostart.ts'
 import type { Context } from '../context.ts'
 import { type CommandDoc, define, type Register } from '../define.ts'
+import { cliTimes } from '../limits.ts'
 import type { Output } from '../output.ts'
 import { stopPeer } from './stop.ts'
 
@@ -134,7 +135,7 @@ export async function installService(context: Context, { starts: startsNow }: { 
   if (startsNow && launch && (await isTaken(home))) await stopPeer(context)
   const oldToken = (await home.readApi())?.token
   if (startsNow) await (launch ? startService(context) : autostart.start())
-  const isUp = startsNow && !isBesideAnother && (await servesAnew(context, oldToken, times.serviceStartMs))
+  const isUp = startsNow && !isBesideAnother && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
   if (versionedPath)
     output.say(`the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`)
   const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
@@ -145,17 +146,24 @@ export async function installService(context: Context, { starts: startsNow }: { 
   return { name, file, log, home: home.path, lingers: starts === 'boot', isSession: starts === 'session', text }
 }
 
-/** Throws SERVICE_FAILED unless its peer comes up. */
+/** Starts the service and waits for its peer. Throws SERVICE_FAILED if the peer does not come up. */
 export async function startService(context: Context): Promise<void> {
   const oldToken = (await context.home.readApi())?.token
   const { name, log, launch } = await context.autostart.start()
-  if (await servesAnew(context, oldToken, times.apiAnswerMs)) return
+  if (await waitForNewPeer(context, oldToken, times.apiAnswerMs)) return
   const scripts = launch ? `, and check that ${launch[0]} is allowed to run scripts` : ''
   throw new NodeError('SERVICE_FAILED', `${name} is installed, but the peer has not started; see ${log}${scripts}`)
 }
 
-/** Waits for a peer to serve its API with a new token. A service manager reports success before the peer can fail. */
-async function servesAnew({ home, signal }: Context, oldToken: string | undefined, waitMs: number): Promise<boolean> {
+/**
+ * Waits for a peer to serve its API with a new token, and returns false after `waitMs`. The service manager's answer is
+ * not enough, because it reports success even if the peer fails right afterwards.
+ */
+async function waitForNewPeer(
+  { home, signal }: Context,
+  oldToken: string | undefined,
+  waitMs: number,
+): Promise<boolean> {
   const untilMs = systemClock.monotonicMs() + waitMs
   while (((await home.readApi())?.token ?? oldToken) === oldToken) {
     if (systemClock.monotonicMs() > untilMs) return false

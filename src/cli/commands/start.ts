@@ -1,27 +1,28 @@
-// `potluck start`: a peer in the foreground, until SIGINT, SIGTERM or `potluck stop`. It opens the peer and its API, says in one line that
-// it is ready, and on the way out closes both in order.
+// `potluck start`: runs a peer in the foreground until SIGINT, SIGTERM or `potluck stop`. It opens the peer and its
+// API, reports that it is ready, and closes both in order when it stops.
 
 import { existsSync, fstatSync } from 'node:fs'
 import { systemClock } from '../../base/clock.ts'
-import { leave } from '../../base/exit.ts'
+import { exitProcess } from '../../base/exit.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../interfaces/gateway/server.ts'
+import { openProtocols } from '../../interfaces/servers/protocols.ts'
+import { openHubIndex, openServers } from '../../interfaces/servers/servers.ts'
 import { publicBootstrapHint } from '../../peer/home/bootstrap.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../peer/home/errors.ts'
 import { isTaken } from '../../peer/home/lock.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
-import { openProtocols } from '../../interfaces/servers/protocols.ts'
-import { openHubIndex, openServers } from '../../interfaces/servers/servers.ts'
 import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { loaded } from '../loaded.ts'
-import { type Output, visible } from '../output.ts'
+import { escapeControls, type Output } from '../output.ts'
+import { lowerPriority } from '../priority.ts'
 
 export const registerStart: Register = (parent) =>
   define(parent, {
@@ -121,7 +122,7 @@ async function start(
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   const deps = { peer, home, log, scope }
-  // Before the flags are saved, so that one that cannot work is not.
+  // Open these listeners before saving the flags, so that an address that does not work is not saved.
   const protocols = await openProtocols(deps, peer.settings, flags)
   await saveFlags(context, flags, peer)
   const routing = peer.settings.hub ? await openHubIndex(deps) : null
@@ -139,18 +140,19 @@ async function start(
     home: home.path,
     created: isNew,
   }
-  const people = [
+  const readyLines = [
     `${peer.settings.name} is ready: peer ${peerId}`,
     ...addresses.map((address) => `  ${address}`),
     `API ${ready.api}, home ${home.path}`,
-    ...(gateway ? [readingText(gateway, peer.page.gateway)] : []),
+    ...(gateway ? [gatewayText(gateway, peer.page.gateway)] : []),
     ...protocols.lines,
     isLogged(form)
       ? "see it in a browser: 'potluck ui'"
       : `see it in a browser: ${ready.page} (once; later 'potluck ui')`,
     ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
-  await output.result(ready, people.join('\n'))
+  if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
+  await output.result(ready, readyLines.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
   if (opens) await showPage(output, peer.page.link())
@@ -167,13 +169,13 @@ function hasKeys(home: Context['home']): boolean {
   return ['identity.key', 'cluster.key'].some((key) => existsSync(home.at(key)))
 }
 
-/** Another command may have created the home, without keys. */
+/** The message for a first start. `isNew` is false if another command had created the home directory, without keys. */
 function createdText(path: string, isNew: boolean, { network }: Config): string {
   const what = network === 'private' ? 'a new identity and a new cluster' : 'a new identity'
   return `created ${isNew ? `a new home in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
-/** Says which flags apply to this start only. */
+/** Saves flags as settings, and reports those that apply only to this start, as when another value is saved. */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
     const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
@@ -182,25 +184,29 @@ async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer
 }
 
 async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'signal'>, peer: LocalPeer): Promise<void> {
-  // It may have been told to stop while it was starting.
-  const told = new Promise<void>((resolve) => {
+  // The signal may have aborted while the peer was starting.
+  const aborted = new Promise<void>((resolve) => {
     if (signal.aborted) resolve()
     signal.addEventListener('abort', () => resolve(), { once: true })
   })
-  const failure = await Promise.race([told, peer.ended])
+  const failure = await Promise.race([aborted, peer.ended])
   output.say('stopping')
   const late = !failure && !(signal.reason instanceof Interrupted)
-  // What holds longer than this would be killed by a supervisor anyway; everything acknowledged is on disk already.
+  // Exit anyway if the shutdown takes too long. A supervisor would kill the process soon, and all acknowledged writes
+  // are on disk already.
   systemClock.timer(times.stopMs - 500, () => {
-    process.stderr.write(`${visible('potluck: stopped without waiting for the last connections')}\n`)
-    leave(failure ? exitCodes.failed : late ? exitCodes.timedOut : exitCodes.done)
+    process.stderr.write(`${escapeControls('potluck: stopped without waiting for the last connections')}\n`)
+    exitProcess(failure ? exitCodes.failed : late ? exitCodes.timedOut : exitCodes.done)
   })
   if (failure) throw failure
-  // Being told to stop is how it ends well; a time that was up is told as by every other command.
+  // A requested stop is a success. An expired `--timeout` is reported as an error, as in every other command.
   if (late) throw signal.reason
 }
 
-/** Whoever reads a log shall not be let in. systemd says so which file its journal is, since a terminal may have been started by it too. */
+/**
+ * Whether stdout goes to a log, which must not contain a login link. A terminal that systemd started also inherits
+ * JOURNAL_STREAM, so the device and inode in that variable are compared with those of stdout.
+ */
 function isLogged(form: LogForm): boolean {
   if (form !== 'plain') return true
   if (!process.env.JOURNAL_STREAM) return false
@@ -208,8 +214,8 @@ function isLogged(form: LogForm): boolean {
   return process.env.JOURNAL_STREAM === `${dev}:${ino}`
 }
 
-/** What can be read without potluck, and where on this machine. */
-function readingText({ showsContent }: Gateway, address: string | undefined): string {
+/** The startup line that says what the gateway serves to browsers, and at which address. */
+function gatewayText({ showsContent }: Gateway, address: string | undefined): string {
   if (showsContent) return `content for browsers: ${address}/ipfs/CID`
   return `links for everybody who reaches this machine: 'potluck link' makes one, and ${address} serves it`
 }

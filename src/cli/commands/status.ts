@@ -1,10 +1,11 @@
-// `potluck status`: this peer in one page, one pin, or what a change would move. Works without a running peer too, and then says that there is none.
+// `potluck status`: shows the state of this peer or of one pin, or previews what a membership change would copy. It
+// also works without a running peer, and then says so.
 
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
-import { NodeError } from '../../peer/home/errors.ts'
 import { waitingText } from '../../peer/health/findings/sentences.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import { mountLine } from '../../peer/mounts/text.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
@@ -43,7 +44,7 @@ export const registerStatus: Register = (parent) =>
       await using peer = await context.readingPeer('status')
       if (ref === undefined) {
         const status = await peer.status({ signal })
-        // A missing home is read from a temporary one.
+        // If the home directory is missing, the status comes from a temporary one, whose path must not be shown.
         if (!status.running) status.home = context.home.path
         return await showStatus(context, status)
       }
@@ -54,11 +55,14 @@ export const registerStatus: Register = (parent) =>
 
 export async function showStatus(context: Context, status: Status): Promise<void> {
   const text = context.output.isVerbose ? longText(status) : shortText(status)
-  await context.output.result(status, await context.advised(text))
+  await context.output.result(status, await context.adaptAdvice(text))
   await context.warnOfOlderPeer(status.version)
 }
 
-/** Five lines: whether all is safe, who is there, what is kept, how this machine is reached, and where to read on. */
+/**
+ * The default output, five lines for a healthy member: whether the data is safe, how many machines are online, how much
+ * this one stores, how it is reached, and which commands show more.
+ */
 export function shortText(status: Status): string {
   const { running, safety, members = 0, membersAlive = 0, replicas, reachability, troubles = [], store } = status
   if (!running) {
@@ -97,14 +101,14 @@ function awayText({ membersAway: away = [] }: Status): string {
   return away.length > 0 ? `; ${away.slice(0, 3).join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} away` : ''
 }
 
-/** Unless the verdict or a problem asks for the kit already. */
+/** The advice to print a recovery kit, unless the verdict or a problem gives it already. */
 function kitLines({ problems = [], findings = [] }: Status): string[] {
   const kit = findings.find(({ remedy }) => remedy?.action === 'printKit')
   const isSaid = kit === findings[0] || problems.some(({ mend }) => mend === kit?.mend)
   return kit && !isSaid ? [oneLine(`${kit.message}; ${kit.mend}`)] : []
 }
 
-/** What the verdict has not said already. */
+/** The lines about missing off-site copies, except one that the verdict has reported already. */
 function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'>, most: number): string[] {
   const isSaid = ['offSite', 'offSitePending'].includes(findings?.[0]?.cause ?? '')
   const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
@@ -120,7 +124,7 @@ function verdictWord({ ok, copying, unknown }: CheckResult): string {
   return unknown ? 'not known yet' : copying ? 'not yet safe' : 'safe'
 }
 
-/** All there is to know. */
+/** The output for `--verbose`. */
 function longText(status: Status): string {
   const { store } = status
   const lines = [

@@ -23,7 +23,9 @@ export const registerStop: Register = (parent) =>
     },
   })
 
-/** Returns the process ID that the peer had. Throws NO_PEER, TIMED_OUT. */
+/**
+ * Stops the running peer, waits until it has stopped, and returns its process ID. Throws NO_PEER, HOME_BUSY, TIMED_OUT.
+ */
 export async function stopPeer(context: Context): Promise<number> {
   const pid = await requestStop(context)
   const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
@@ -46,7 +48,7 @@ async function requestStop(context: Context): Promise<number> {
       throw new NodeError('HOME_BUSY', why)
     }
     if (!running?.isLocal || codeOf(error) !== 'PEER_OUTDATED') throw error
-    // Releases without this operation ran only on systems with signals.
+    // The peer is too old to have `stop`. Such versions did not run on Windows, so a signal stops it cleanly.
     process.kill(running.pid, 'SIGTERM')
     return running.pid
   }

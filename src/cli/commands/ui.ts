@@ -1,5 +1,5 @@
-// `potluck ui`: the page of the running peer, in a browser. It makes a link that works once and gives it to the browser of this
-// machine; where there is none, as over SSH, whoever reads the link can open it. With `--pair` the link is for a phone.
+// `potluck ui`: creates a single-use login link for the running peer's web page, and opens it in this machine's
+// browser. Without a browser, as over SSH, the user opens the printed link. With `--pair` the link is for a phone.
 
 import { renderUnicodeCompact } from 'uqr'
 import type { Pairing } from '../../api/devices.ts'
@@ -61,7 +61,7 @@ export const registerUi: Register = (parent) =>
     }),
   })
 
-/** Undefined for the default, which has no private folder. */
+/** Asks which private folders the device may use. Returns undefined for the default: all that are not private. */
 async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<string[] | undefined> {
   const all = await Array.fromAsync(peer.folders.list({ signal }))
   const { offered = [], plain = [] } = Object.groupBy(all, (folder) => (folder.private ? 'offered' : 'plain'))
@@ -103,7 +103,7 @@ const reachNotes = {
     "this machine has a public address, so the listener may be reachable from the internet; the setting 'devices' limits it to one address",
 }
 
-/** The explanation comes before the code, so that it is read before the scan. */
+/** Prints the explanation before the QR code, so that the user reads it before scanning. */
 async function showPairing(output: Output, pairing: Pairing): Promise<void> {
   const { url, otherUrls, name, folders, readOnly, expires, opens, fingerprint, selfSigned } = pairing
   const scope = folders

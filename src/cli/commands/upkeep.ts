@@ -1,5 +1,5 @@
-// `potluck gc`, `verify` and `doctor`: free space, check what is stored, and look the whole peer over. What is found wrong is
-// said in a sentence each, with what to do about it.
+// `potluck gc`, `verify` and `doctor`: free space, check the stored blocks, and diagnose the peer. Each problem is
+// reported in one sentence, with what to do about it.
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
@@ -49,7 +49,7 @@ export const registerUpkeep: Register = (parent) => {
       for await (const result of isHomeMissing ? [noHome] : peer.doctor({ signal })) {
         const { check, ok, message, mend } = result
         if (!ok) found++
-        const advice = mend === undefined ? '' : `\n    ${await context.advised(mend)}`
+        const advice = mend === undefined ? '' : `\n    ${await context.adaptAdvice(mend)}`
         await output.result(result, `${ok ? 'ok  ' : 'MEND'} ${check}: ${message}${advice}`)
       }
       await context.warnOfOlderPeer()

@@ -1,5 +1,5 @@
-// `potluck wait`: returns when the running peer has finished its work, for scripts that go on to switch off, unplug or read
-// elsewhere. The peer applies `--timeout` itself, so that it can answer with the reasons.
+// `potluck wait`: returns when the running peer has finished its work, so that a script can then shut down, unplug a
+// disk or read from another machine. The peer applies `--timeout` itself, so that it can report why it is not done.
 
 import { resolve } from 'node:path'
 import { counted } from '../../core/units.ts'
