@@ -1,4 +1,4 @@
-# The image of a peer, and that of the NAT gateways of the network in compose.yaml. Build from the top of the repository:
+# The image of a peer, that of a hub's reverse proxy, and that of the NAT gateways of the network in compose.yaml. Build from the top of the repository:
 #
 #   docker build -t potluck -f docker/Dockerfile .
 #   docker run -d --name potluck -v potluck:/data -p 4101:4101 potluck
@@ -39,6 +39,17 @@ RUN apt-get update \
 COPY docker/gateway /usr/local/bin/
 ENTRYPOINT ["gateway"]
 
+FROM node:26-bookworm-slim AS proxy
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends ca-certificates caddy \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/* \
+ && install -d -o node -g node -m 700 /data
+COPY docker/Caddyfile /etc/caddy/
+RUN chmod a+r /etc/caddy/Caddyfile
+ENV XDG_DATA_HOME=/data XDG_CONFIG_HOME=/data
+USER node
+ENTRYPOINT ["caddy", "run", "--config", "/etc/caddy/Caddyfile"]
+
 FROM node:26-bookworm-slim AS peer
 ENV NODE_ENV=production POTLUCK_HOME=/data
 WORKDIR /app
@@ -46,8 +57,8 @@ COPY --from=packages /app/node_modules node_modules
 COPY --from=build /app/dist dist
 COPY package.json LICENSE ./
 COPY src/cli/diagnosis.js src/cli/joined.js src/cli/launch.js src/cli/
-COPY src/page src/page
-COPY docker/health.js docker/hub docker/member docker/
+COPY src/interfaces/page src/interfaces/page
+COPY docker/health.js docker/hub docker/member docker/proxied-hub docker/
 # The volumes belong to the user of the process, as the folders do in whose place they come. Copied files keep the modes of the
 # clone, which may be closed to that user.
 RUN chmod -R a+rX package.json LICENSE src docker \

@@ -1,5 +1,5 @@
-# A potluck network to look at: a hub, five peers in three zones, two of which sit behind the routers of their homes, and a
-# client. From this folder:
+# A potluck network to look at: a hub, five peers in three zones, two of which sit behind the routers of their homes, a
+# client, and a traveler whose hotel allows only HTTPS. From this folder:
 #
 #   docker compose up                               the whole network; Ctrl-C stops it, `up` again goes on where it was
 #   docker compose exec client potluck members      any command, on any peer
@@ -45,10 +45,26 @@ services:
     entrypoint: [docker/hub]
     command: [--hub, --zone, internet, --capacity, '0', --no-mdns, --no-upnp, --repair-grace, 10s]
     init: true
+    environment:
+      HUB_IP: ${POTLUCK_INTERNET:-203.0.113}.10
+      PROXY_IP: ${POTLUCK_INTERNET:-203.0.113}.13
     networks:
       internet:
         ipv4_address: ${POTLUCK_INTERNET:-203.0.113}.10
     volumes: ['hub:/data', 'cluster:/cluster']
+  proxy:
+    image: ${POTLUCK_IMAGE:-potluck}-proxy
+    build:
+      <<: *build
+      target: proxy
+    environment:
+      POTLUCK_DOMAIN: ${POTLUCK_INTERNET:-203.0.113}.13
+      POTLUCK_TLS: tls internal
+    cap_drop: [ALL]
+    networks:
+      internet:
+        ipv4_address: ${POTLUCK_INTERNET:-203.0.113}.13
+    volumes: ['proxy:/data']
 
   office-1:
     <<: *peer
@@ -94,6 +110,24 @@ services:
       home-of-ben:
         aliases: [router]
 
+  traveler:
+    <<: *peer
+    hostname: traveler
+    command: [--zone, hotel, --capacity, '0', --no-mdns, --no-upnp, --repair-grace, 10s]
+    environment:
+      NODE_EXTRA_CA_CERTS: /proxy/caddy/pki/authorities/local/root.crt
+    depends_on: [proxy]
+    networks: [hotel]
+    volumes: ['traveler:/data', 'cluster:/cluster:ro', 'proxy:/proxy:ro']
+  router-of-hotel:
+    <<: *router
+    environment:
+      ONLY_PORT: 443
+    networks:
+      internet:
+      hotel:
+        aliases: [router]
+
   client:
     <<: *peer
     hostname: client
@@ -110,9 +144,12 @@ networks:
           ip_range: ${POTLUCK_INTERNET:-203.0.113}.128/25
   home-of-anna: *home
   home-of-ben: *home
+  hotel: *home
 
 volumes:
   cluster:
+  proxy:
+  traveler:
   hub:
   office-1:
   office-2:

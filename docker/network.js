@@ -13,10 +13,10 @@ export const image = project
 // Another range than `docker compose up` takes, so that both can run on one machine; the published port is a free one.
 const settings = { POTLUCK_IMAGE: image, POTLUCK_INTERNET: '198.51.100', POTLUCK_PORT: '' }
 
-export const peers = ['hub', 'office-1', 'office-2', 'office-3', 'anna', 'ben', 'client']
+export const peers = ['hub', 'office-1', 'office-2', 'office-3', 'anna', 'ben', 'client', 'traveler']
 /** By their addresses in the network `internet`. */
 export const routers = { 'router-of-anna': '198.51.100.11', 'router-of-ben': '198.51.100.12' }
-export const services = [...peers, ...Object.keys(routers)]
+export const services = [...peers, ...Object.keys(routers), 'router-of-hotel', 'proxy']
 
 const startedMs = Date.now()
 export const seconds = () => ((Date.now() - startedMs) / 1000).toFixed(1).padStart(6)
@@ -125,7 +125,7 @@ export async function until(what, limitSeconds, held) {
 
 export const alive = async (peer) =>
   (await potluck(peer, 'members')).filter((member) => member.self || member.liveness === 'alive')
-/** One after the other: seven commands at a time would keep a small machine from what they wait for. */
+/** One after the other: eight commands at a time would keep a small machine from what they wait for. */
 export const allMeet = (limitSeconds) => {
   const waiting = [...peers]
   return until(`all ${peers.length} members see all others alive`, limitSeconds, async () => {
@@ -201,7 +201,7 @@ export async function takeDown() {
   await down().catch((error) => say(error.message))
   // Who is stopped in the middle of `up` may leave a container that was just being made.
   if (await leftOver()) await pause(2000).then(down)
-  await run('docker', ['image', 'rm', '--force', image, `${image}-gateway`])
+  await run('docker', ['image', 'rm', '--force', image, `${image}-gateway`, `${image}-proxy`])
   return leftOver()
 }
 
