@@ -1,5 +1,5 @@
-// The examples are programs that people run first and copy from: each must end well and say what its reader expects. A new
-// one has to be added here, with the words that show that it did its work.
+// Users run and copy the examples first, so each must succeed and print the expected output. Add the expected output of
+// a new example here.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
@@ -55,7 +55,7 @@ async function run(name: string, args: string[]): Promise<string> {
   return stdout
 }
 
-test('every example has its words here', async () => {
+test('every example has its expected output listed here', async () => {
   const programs = (await readdir(examples)).filter((name) => /\.[jt]s$/.test(name))
   assert.deepEqual(programs.sort(), Object.keys(expected).sort())
 })
@@ -99,7 +99,7 @@ for (const path of ['README.md', 'docs/library-tutorial.md', 'docs/reference/lib
     await rm(folder, { recursive: true })
   })
 
-test('the demo takes files of your own, and says which one is missing', { timeout: timeoutMs }, async () => {
+test('the demo accepts files as arguments, and names a missing one', { timeout: timeoutMs }, async () => {
   const path = join(temporary, 'my own file')
   await writeFile(path, 'hello')
   const said = await run('demo.ts', [path])

@@ -1,10 +1,10 @@
-// Style is a test: what the design says about the house is checked here on the whole tree. What each check is for, and that
-// it can fail, is in test/tidy. A finding says what to do; an exception needs a reason, and goes when it is not needed.
+// Checks the architecture and style rules on the whole tree. test/tidy has the checks, and tests that each can fail. A
+// finding says how to fix it. An exception needs a reason, and must be removed once it is unnecessary.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import lock from '../package-lock.json' with { type: 'json' }
-import * as house from './tidy/layers.ts'
+import * as layers from './tidy/layers.ts'
 import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
 import { type Finding, readSources, readTracked, trackedPaths } from './tidy/source.ts'
@@ -13,7 +13,8 @@ import * as style from './tidy/style.ts'
 const tooLong: style.Reasons = {}
 
 const ownTime: style.Reasons = {
-  'src/content/files/system/disk-events.ts': 'it counts the events of one turn of the event loop, and waits for no time',
+  'src/content/files/system/disk-events.ts':
+    'it counts the events of one turn of the event loop, and waits for no time',
   'src/network/p2p/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
   'src/peer/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
   'src/interfaces/page/clock.js': 'the clock of the browser, where there is none of base',
@@ -36,24 +37,25 @@ test('the tree was read', () => {
   assert.ok(sources.length > 50)
 })
 
-check('imports go down the house, and components do not know each other', () => house.floors(sources))
-check('only src/pins knows its groups', () => house.internals(sources))
-check('a machine asks the table of rights what it may do', () => house.ownRole(sources))
-check('roots are released only through the gate', () => house.releases(sources))
-check('packages are imported where they belong', () => house.fences(sources))
-check('package.json lists what is imported, and only that', () => house.dependencies(sources, JSON.parse(manifest)))
-check('every package of libp2p is pinned', () => house.pinnedLibp2p(JSON.parse(manifest), lock))
-check('imports do not go round in circles', () => house.cycles(sources))
-check('no barrels', () => house.barrels(sources))
-check('no dead exports', () => house.deadExports(sources))
-check('no dead files', () => house.deadFiles(sources, manifest))
+check('components import only from the lower layers that they are allowed', () => layers.importDirection(sources))
+check('only src/content/pins imports its groups', () => layers.internals(sources))
+check('a machine asks the table of rights what it may do', () => layers.ownRole(sources))
+check('roots are released only through the gate', () => layers.releases(sources))
+check('components import only their allowed packages', () => layers.allowedPackages(sources))
+check('package.json lists what is imported, and only that', () => layers.dependencies(sources, JSON.parse(manifest)))
+check('every package of libp2p is pinned', () => layers.pinnedLibp2p(JSON.parse(manifest), lock))
+check('no import cycles', () => layers.cycles(sources))
+check('no barrels', () => layers.barrels(sources))
+check('no dead exports', () => layers.deadExports(sources))
+check('no dead files', () => layers.deadFiles(sources, manifest))
 check('files open with prose', () => style.openings(sources))
 check('files have names that say something', () => style.fileNames(paths))
+check('no two classes share a name', () => style.duplicateClasses(sources))
 check('files and functions are short', () => style.lengths(sources, tooLong))
-check('time and chance come from ports', () => style.ports(sources, ownTime))
+check('time and randomness come from ports', () => style.ports(sources, ownTime))
 check('one module knows the operating system', () => platformReads(sources))
 check('nothing is silenced without a reason', () => style.silenced(sources))
-check('types vanish without a trace', () => style.plainSyntax(sources))
+check('only erasable TypeScript syntax and named exports are used', () => style.plainSyntax(sources))
 check('options are read', () => promises.unreadOptions(sources))
 check('limits are used', () => promises.unusedLimits(sources))
 check('error codes are thrown and explained', () => promises.errorCodes(sources))

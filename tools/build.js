@@ -4,15 +4,18 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { installFuse } from './fuse.js'
+import { joinLibrary } from './join-library.js'
 import { root } from './npm.js'
 
 const hasTypes = !process.argv.includes('--no-types')
-const compile = ['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck', '--declaration', `${hasTypes}`]
+const declare = ['node_modules/typescript/bin/tsc', '-p', 'src', '--noCheck', '--declaration', '--emitDeclarationOnly']
 
 installFuse()
 rmSync(join(root, 'dist'), { recursive: true, force: true })
-for (const args of [compile, ['tools/bundle.js']])
+for (const args of [...(hasTypes ? [declare] : []), ['tools/bundle.js']])
   execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 2, 2] })
+
+await joinLibrary()
 
 // Node.js can require an ES module, but TypeScript does not know that with `"module": "node16"`.
 writeFileSync(join(root, 'dist/index.cjs'), "module.exports = require('./index.js')\n")

@@ -33,13 +33,13 @@ if (esbuild) {
   }
   await build({ ...asFunction, format: 'cjs', entryPoints: [`${root}/src/cli/main.ts`] })
   // Processes of benchmarks, which shall cost what a peer does.
-  const roles = readdirSync(`${root}/src/bench`).filter((name) => name.endsWith('-role.ts'))
-  const entryPoints = roles.map((name) => `${root}/src/bench/${name}`)
+  const roles = readdirSync(`${root}/src/lab/bench`).filter((name) => name.endsWith('-role.ts'))
+  const entryPoints = roles.map((name) => `${root}/src/lab/bench/${name}`)
   await build({ banner: { js: head }, splitting: true, format: 'esm', entryPoints })
   // See module-url.js. This thread hashes only with SHA-256.
-  const thread = { entryPoints: [`${root}/src/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
+  const thread = { entryPoints: [`${root}/src/content/files/system/file-thread.ts`], external: ['*/blake-wasm.ts'] }
   await build({ ...thread, format: 'esm' })
-  await build({ format: 'esm', entryPoints: [`${root}/src/mount/mount-process.ts`] })
+  await build({ format: 'esm', entryPoints: [`${root}/src/interfaces/mount/mount-process.ts`] })
   await buildFuse(esbuild)
   await buildHyperDht(esbuild)
   writeFileSync(`${outdir}/LICENSES`, licensesOf(inputs))

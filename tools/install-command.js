@@ -1,7 +1,16 @@
 // `npm run install:command [PREFIX]` and `npm run uninstall:command [PREFIX]`. Unlike `npm install --global`, they need neither root
 // nor npm's permission to run scripts, and can tell the user about the PATH and remove the service.
 import { spawnSync } from 'node:child_process'
-import { accessSync, constants, existsSync, lstatSync, readdirSync, realpathSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmdirSync,
+} from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { oldGlibc } from '../src/cli/diagnosis.js'
@@ -116,6 +125,8 @@ function siblingsOf(path) {
 function canWrite(path) {
   try {
     accessSync(path, constants.W_OK)
+    // That call ignores access control lists.
+    if (isWindows) rmdirSync(mkdtempSync(join(path, '.potluck-')))
     return true
   } catch (error) {
     const isMissing = /** @type {NodeJS.ErrnoException} */ (error).code === 'ENOENT'

@@ -117,13 +117,13 @@ function move(from, to) {
  */
 function replace(target, staged, earlier, finish) {
   const isUpgrade = fs.lstatSync(target, { throwIfNoEntry: false }) !== undefined
-  if (isUpgrade) fs.renameSync(target, earlier)
+  if (isUpgrade) renameWithRetry(target, earlier)
   try {
-    fs.renameSync(staged, target)
+    renameWithRetry(staged, target)
     finish?.()
   } catch (error) {
-    fs.rmSync(target, { recursive: true, force: true })
-    if (isUpgrade) fs.renameSync(earlier, target)
+    fs.rmSync(target, { recursive: true, force: true, maxRetries: 5 })
+    if (isUpgrade) renameWithRetry(earlier, target)
     throw error
   }
 }
@@ -138,4 +138,22 @@ function run(step, cwd, args, variables) {
   const env = { ...process.env, ...variables }
   const { status } = spawnSync(systemNode, args, { cwd, env, stdio: ['ignore', 'ignore', 2] })
   if (status !== 0) throw new Error(`${step} failed, see above`)
+}
+
+/**
+ * A virus scanner on Windows briefly locks programs that have just run, and with them their directory.
+ *
+ * @param {string} from
+ * @param {string} to
+ */
+export function renameWithRetry(from, to, retries = process.platform === 'win32' ? 10 : 0) {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return fs.renameSync(from, to)
+    } catch (error) {
+      const { code = '' } = /** @type {NodeJS.ErrnoException} */ (error)
+      if (attempt >= retries || !['EPERM', 'EBUSY', 'EACCES'].includes(code)) throw error
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10 * 2 ** attempt)
+    }
+  }
 }

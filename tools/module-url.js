@@ -7,8 +7,8 @@ const isCheckout = existsSync(new URL('src/cli/main.ts', root))
 /** `module` is its path below `src`, without an ending. */
 export function urlOf(module) {
   // Its thread is in the bundle too. From the source it would first load a TypeScript parser, which costs more than most of its work.
-  if (isCheckout && module === 'files/system/many-files') return new URL('dist/bundle/many-files.js', root).href
+  if (isCheckout && module === 'content/files/system/many-files') return new URL('dist/bundle/many-files.js', root).href
   // So is the process of a mount, which this module starts as it does in an installed package.
-  if (module === 'operations/mounts/spawn') return new URL(`dist/${module}.js`, root).href
+  if (module === 'peer/mounts/spawn') return new URL(`dist/${module}.js`, root).href
   return new URL(isCheckout ? `src/${module}.ts` : `dist/${module}.js`, root).href
 }

@@ -6,7 +6,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { availableParallelism, tmpdir } from 'node:os'
+import { availableParallelism, getPriority, setPriority, tmpdir } from 'node:os'
 import { join, posix, relative, sep } from 'node:path'
 import slowFiles from './slow-tests.json' with { type: 'json' }
 import { formatCosts, readCosts } from './test-costs.ts'
@@ -46,6 +46,9 @@ const env = {
   POTLUCK_TEST_SHARED: shared,
 }
 
+// A peer keeps an inherited priority other than 0. Otherwise it would yield to the busy tests beside it.
+if (getPriority() === 0) setPriority(process.platform === 'win32' ? 10 : 1)
+
 // Many tests wait for sockets, the disk or timers, so one process per core would leave the cores idle.
 const concurrency = Math.min(availableParallelism() + 2, 8)
 const costsFile = join(root, 'test/costs.tsv')
@@ -53,7 +56,9 @@ const recorded = readCosts(costsFile)
 const secondsOf = (file: string): number => recorded.get(file)?.wallSeconds ?? 10
 // These start their process again in namespaces of their own, or have a helper that makes and removes a user's home once.
 const needsProcess = (file: string): boolean =>
-  /^test\/(disks\/|compat\/long-names|page\/home-links|install\/(clone|install|package)\.)/.test(file)
+  /^test\/(folders\/real-disks\/|compat\/long-names|interfaces\/page\/home-links|install\/(clone|install|package)\.)/.test(
+    file,
+  )
 const batches = batchesOf(files, { secondsOf, needsProcess, concurrency })
 
 // The runner sorts its files by name, and gives each a process.

@@ -1,6 +1,6 @@
-// Peers of the last release go on working beside this one, and their homes open: whoever updates does so one machine at a time.
-// Two machines with the last release and one with the present program make a cluster and do what clusters do, each way; then
-// the present program takes over the home of the first.
+// Users upgrade one machine at a time, so an earlier release must work with this one. Two old peers and a current one
+// form a cluster and use its features in both directions. The current program then opens the first peer's home
+// directory.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
@@ -72,7 +72,7 @@ for (const commit of releases)
       }
     })
 
-    test('who gives a copy away has the others prove theirs, whichever version they have', async () => {
+    test('a peer audits the other holders before it releases a copy, whichever release they run', async () => {
       for (const peer of [anna!, ben!]) {
         const path = present!.path(`given by ${peer.peerId}`)
         await writeFile(path, randomBytes(1 << 20))
@@ -83,7 +83,7 @@ for (const commit of releases)
       }
     })
 
-    test('names are written and read by all, and each hears what the others write', async () => {
+    test('every peer writes and reads names, and is notified of the writes of the others', async () => {
       const heard = [anna!, ben!].map((peer) => {
         const program = peer === ben ? present! : old!
         const child = program.spawn(['--home', peer.home, '--json', 'name', 'watch', 'team/'])

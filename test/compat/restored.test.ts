@@ -1,9 +1,10 @@
-// Forms that only the first release documented behave as they did there. `bench reach` is tested with the other benchmarks.
+// Routes and flags that only the first release documented still work. `bench reach` is tested with the other
+// benchmarks.
 import assert from 'node:assert/strict'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { openApiServer } from '../../src/interfaces/http/server.ts'
 import { createPeer, type Peer } from '../../src/index.ts'
+import { openApiServer } from '../../src/interfaces/http/server.ts'
 import { Program } from '../twins/program.ts'
 
 test('add-stream stores the body and always answers in lines', async () => {

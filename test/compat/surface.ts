@@ -14,18 +14,21 @@ export const recordOf = (commit: string) => new URL(`surface-${commit}.txt`, imp
 
 const load = (root: string, path: string) => import(pathToFileURL(join(root, path)).href)
 
+/** The later paths are those of earlier releases. */
+const directoryOf = (root: string, ...paths: string[]) => paths.find((path) => existsSync(join(root, path)))
+const httpOf = (root: string) => directoryOf(root, 'src/interfaces/http', 'src/http')
+
 export async function readSurface(root: string): Promise<Facts> {
   const facts = new Facts()
   const matches = async (path: string, pattern: RegExp) =>
     (await readFile(join(root, path), 'utf8').catch(() => '')).matchAll(pattern)
   addCommand(facts, (await load(root, 'src/cli/main.ts')).program(), 'potluck')
   await addRoutes(facts, root)
-  // Releases up to e252ece keep both files in src/node.
-  const home = existsSync(join(root, 'src/home')) ? 'src/home' : 'src/node'
+  const home = directoryOf(root, 'src/peer/home', 'src/home', 'src/node')
   facts.add('config', 'keys', ...Object.keys((await load(root, `${home}/config.ts`)).configKeys))
   for (const [, code, exit, status] of await matches(`${home}/errors.ts`, /(\w+): \[(\w+), (\d+)\]/g))
     facts.add('errors', `${exit}/${status}`, code)
-  for (const [name] of await matches('src/interfaces/http/metrics.ts', /\b(potluck|process)_\w+/g))
+  for (const [name] of await matches(`${httpOf(root)}/metrics.ts`, /\b(potluck|process)_\w+/g))
     facts.add('metrics', 'names', name)
   addTypedSurface(facts, root)
   return facts
@@ -68,7 +71,7 @@ type Body = { content: Record<string, { schema: Schema }> }
 type Route = { parameters?: { name: string; schema: Schema }[]; requestBody: Body; responses: { 200: Body } }
 
 async function addRoutes(facts: Facts, root: string): Promise<void> {
-  const { openApiServer } = await load(root, 'src/interfaces/http/server.ts')
+  const { openApiServer } = await load(root, `${httpOf(root)}/server.ts`)
   const onServer = (message: unknown) =>
     (message as { fastify: FastifyInstance }).fastify.addHook('onRoute', ({ method, url }) => {
       // Operations are read from the OpenAPI document below; the files of the page are not public.

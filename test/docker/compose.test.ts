@@ -1,5 +1,5 @@
-// What the Docker network is started with must exist: its compose file and the README name flags of `start`, and a flag that
-// was renamed would stop every container at once. That the network works is what docker/test shows.
+// Checks that the flags and files used by the Docker network exist: a renamed flag of `start` would stop every
+// container. docker/test checks that the network works.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readdir, readFile } from 'node:fs/promises'
@@ -12,7 +12,7 @@ const launcher = fileURLToPath(new URL('src/cli/launch.js', top))
 const compose = await readFile(new URL('docker/compose.yaml', top), 'utf8')
 const dockerfile = await readFile(new URL('docker/Dockerfile', top), 'utf8')
 
-test('every flag in the compose file is one of start', async () => {
+test('every flag in the compose file is a flag of `start`', async () => {
   const commands = compose.split('\n').filter((line) => /^ +command: /.test(line))
   const flags = new Set(commands.flatMap((line) => line.match(/--[a-z-]+/g) ?? []))
   assert.ok(flags.size > 3)
@@ -24,7 +24,7 @@ test('what the image copies exists, and every program in docker/ that the networ
   const copied = [...dockerfile.matchAll(/^COPY (?!--from)(.*) \S+$/gm)].flatMap(([, paths = '']) => paths.split(' '))
   for (const path of copied) await readFile(new URL(path, top)).catch((error) => assert.equal(error.code, 'EISDIR'))
   const programs = (await readdir(new URL('docker/', top))).filter(
-    (name) => !/^(Dockerfile|compose\.yaml|test|network\.js)$/.test(name),
+    (name) => !/^(Dockerfile|compose\.yaml|test|network\.js|rented-hub)$/.test(name),
   )
   assert.deepEqual(
     copied.filter((path) => path.startsWith('docker/')).sort(),
@@ -32,7 +32,7 @@ test('what the image copies exists, and every program in docker/ that the networ
   )
 })
 
-test('only loopback is published, and only the API that is meant to be', () => {
+test('only the intended API is published, and only on loopback', () => {
   const published = [...compose.matchAll(/ports: (.*)/g)].map(([, ports]) => ports)
   assert.equal(published.length, 1)
   assert.match(published[0]!, /^\['127\.0\.0\.1:/)

@@ -132,7 +132,7 @@ test('a typed library from the tarball with npm 10 and Node.js 24, within the si
 })
 
 test('publint and attw accept the tarball', { skip: noClients }, async () => {
-  const bin = join(root, 'test/library/clients/node_modules/.bin')
+  const bin = join(root, 'test/interfaces/library/clients/node_modules/.bin')
   await run(join(bin, script('publint')), ['run', tarball, '--strict'])
   await run(join(bin, script('attw')), [tarball])
 })

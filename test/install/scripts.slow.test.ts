@@ -1,4 +1,5 @@
-// The install and uninstall scripts beside a silent registry, a wrong prefix and a running peer. None of this builds the program.
+// Tests the install and uninstall scripts with an unresponsive registry, an invalid prefix and a running peer. No test
+// here builds the program.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,7 +1,7 @@
-// The checks of the tidy test, each shown a file that is wrong and one that is right: a check that cannot fail is none.
+// Runs each check of tidy.test.ts on invalid and valid sources, to prove that it can fail.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as house from './layers.ts'
+import * as layers from './layers.ts'
 import * as promises from './promises.ts'
 import { type Finding, parse, type Source } from './source.ts'
 import * as style from './style.ts'
@@ -14,87 +14,96 @@ function finds(found: Finding[], ...expected: RegExp[]): void {
   for (const [index, pattern] of expected.entries()) assert.match(found[index]!, pattern)
 }
 
-test('floors: imports that go up, across components, or out of the house are found, types too', () => {
+test('layers: imports from a higher layer, the same layer or outside src are found, including types', () => {
   const wrong = {
-    'src/store/a.ts': "import type { Dht } from '../net/dht.ts'\nimport { x } from '../node/x.ts'",
+    'src/store/a.ts': "import type { Dht } from '../p2p/dht.ts'\nimport { x } from '../node/x.ts'",
     'src/base/b.ts': "import { y } from '../core/y.ts'",
     'src/core/c.ts': "export { z } from '../../test/z.ts'",
     'src/http/d.ts': "const s = await import('../store/open.ts')",
     'src/attic/e.ts': '',
   }
   finds(
-    house.floors(files(wrong)),
-    /src\/store\/a\.ts:1: store may not import src\/net\/dht\.ts/,
+    layers.importDirection(files(wrong)),
+    /src\/store\/a\.ts:1: store may not import src\/p2p\/dht\.ts/,
     /src\/store\/a\.ts:2: .*src\/node\/x\.ts/,
     /src\/base\/b\.ts:1/,
     /src\/core\/c\.ts:1/,
     /src\/http\/d\.ts:1/,
-    /'attic' has no floor/,
+    /'attic' has no layer/,
   )
   const right = {
     'src/store/a.ts': "import '../base/b.ts'\nimport type { P } from '../core/ports.ts'\nimport './x.ts'",
     'src/pins/a.ts': "import '../placement/ring.ts'",
     'src/cli/a.ts': "import '../bench/x.ts'\nimport '../store/x.ts'",
     'src/index.ts': "export { createPeer } from './node/open.ts'",
-    'test/anything.test.ts': "import '../src/store/open.ts'\nimport '../src/net/host.ts'",
+    'test/anything.test.ts': "import '../src/store/open.ts'\nimport '../src/p2p/host.ts'",
   }
-  finds(house.floors(files(right)))
+  finds(layers.importDirection(files(right)))
 })
 
-test('floors: the folders of the design that are still to come have their places', () => {
+test('layers: the rule also applies to members, placement and sim', () => {
   const across = {
     'src/members/a.ts': "import '../records/b.ts'",
     'src/placement/a.ts': "import '../store/b.ts'",
     'src/sim/a.ts': "import '../http/b.ts'",
   }
-  assert.equal(house.floors(files(across)).length, 3)
+  assert.equal(layers.importDirection(files(across)).length, 3)
 })
 
 test('internals: an import of the groups from outside of pins is found, types too', () => {
-  const text = "import type { LiveSet } from '../pins/groups/live-set.ts'\nimport '../pins/pool.ts'"
-  const sources = files({ 'src/folders/a.ts': text, 'src/pins/a.ts': text, 'src/sim/a.ts': text, 'test/a.ts': text })
-  finds(house.internals(sources), /src\/folders\/a\.ts:1: src\/pins\/groups\/live-set\.ts/)
+  const text =
+    "import type { LiveSet } from '../../content/pins/groups/live-set.ts'\nimport '../../content/pins/pool.ts'"
+  const sources = files({
+    'src/folders/open/a.ts': text,
+    'src/content/pins/a.ts': text,
+    'src/lab/sim/a.ts': text,
+    'test/a.ts': text,
+  })
+  finds(layers.internals(sources), /src\/folders\/open\/a\.ts:1: src\/content\/pins\/groups\/live-set\.ts/)
 })
 
 test('own role: a check that bypasses the table of rights is found', () => {
   const text = "may(rights, self, 'invite')\nrights.roleOf(this.deps.self) !== 'admin'"
-  finds(house.ownRole(files({ 'src/folders/a.ts': text, 'test/a.ts': text })), /src\/folders\/a\.ts:2/)
+  finds(layers.ownRole(files({ 'src/folders/a.ts': text, 'test/a.ts': text })), /src\/folders\/a\.ts:2/)
 })
 
 test('releases: a root that is removed past the gate is found', () => {
   const text = 'void this.#catalog.pins.remove(key)'
-  finds(house.releases(files({ 'src/store/a.ts': text, 'src/content/store/gc-roots.ts': text })), /src\/store\/a\.ts:1/)
+  finds(
+    layers.releases(files({ 'src/store/a.ts': text, 'src/content/store/gc-roots.ts': text })),
+    /src\/store\/a\.ts:1/,
+  )
 })
 
-test('fences: a package is found outside of its folder', () => {
+test('allowed packages: a package that its component may not import is found', () => {
   const wrong = {
     'src/routing/a.ts': "import { Libp2p } from 'libp2p'",
     'src/exchange/a.ts': "import type { Stream } from '@libp2p/interface'",
     'src/core/a.ts': "import { readFile } from 'node:fs/promises'",
-    'src/net/a.ts': "import { open } from 'lmdb'",
+    'src/p2p/a.ts': "import { open } from 'lmdb'",
     'src/base/a.ts': "import { CID } from 'multiformats/cid'",
   }
-  assert.equal(house.fences(files(wrong)).length, 5)
+  assert.equal(layers.allowedPackages(files(wrong)).length, 5)
   const right = {
-    'src/net/a.ts': "import { noise } from '@libp2p/noise'\nimport { CID } from 'multiformats/cid'",
+    'src/p2p/a.ts': "import { noise } from '@libp2p/noise'\nimport { CID } from 'multiformats/cid'",
     'src/store/a.ts': "import { open } from 'lmdb'\nimport { open as o } from 'node:fs/promises'",
     'src/cli/a.js': 'await import(path)',
   }
-  finds(house.fences(files(right)))
+  finds(layers.allowedPackages(files(right)))
 })
 
-test('dependencies: what is missing and what is unused is found', () => {
+test('dependencies: missing and unused packages are found', () => {
   const sources = files({
-    'src/net/a.ts': "import 'a'\nimport '@b/c/deep'\nimport 'fs'\nimport 'node:net'",
+    'src/p2p/a.ts': "import 'a'\nimport '@b/c/deep'\nimport 'fs'\nimport 'node:net'",
     'test/a.ts': "import 'only-tests'",
   })
   finds(
-    house.dependencies(sources, { dependencies: { a: '1', d: '1' } }),
+    layers.dependencies(sources, { dependencies: { a: '1', d: '1' } }),
     /'@b\/c' is not among/,
     /write 'node:fs'/,
     /nothing in src imports 'd'/,
   )
-  finds(house.dependencies(files({ 'src/net/a.ts': "import 'a/x'" }), { dependencies: { a: '1' } }))
+  finds(layers.dependencies(files({ 'src/p2p/a.ts': "import 'a/x'" }), { dependencies: { a: '1' } }))
 })
 
 test('libp2p: a package that users would get in another version is found', () => {
@@ -106,34 +115,34 @@ test('libp2p: a package that users would get in another version is found', () =>
     'node_modules/other': { version: '1.0.0' },
   }
   const dependencies = { libp2p: '3.0.0', '@libp2p/a': '^1.0.0' }
-  finds(house.pinnedLibp2p({ dependencies }, { packages }), /'@libp2p\/a' to 1.0.0/, /'@libp2p\/b'/)
+  finds(layers.pinnedLibp2p({ dependencies }, { packages }), /'@libp2p\/a' to 1.0.0/, /'@libp2p\/b'/)
 })
 
-test('cycles: a ring of files is found, types included', () => {
+test('cycles: an import cycle is found, including types', () => {
   const ring = {
     'src/core/a.ts': "import './b.ts'",
     'src/core/b.ts': "import type { C } from './c.ts'",
     'src/core/c.ts': "import './a.ts'",
   }
-  finds(house.cycles(files(ring)), /a\.ts -> src\/core\/b\.ts -> src\/core\/c\.ts -> src\/core\/a\.ts/)
-  finds(house.cycles(files({ ...ring, 'src/core/c.ts': '' })))
+  finds(layers.cycles(files(ring)), /a\.ts -> src\/core\/b\.ts -> src\/core\/c\.ts -> src\/core\/a\.ts/)
+  finds(layers.cycles(files({ ...ring, 'src/core/c.ts': '' })))
 })
 
-test('barrels: passing on is for src/index.ts alone', () => {
-  const wrong = { 'src/core/a.ts': "export * from './b.ts'", 'src/net/index.ts': '' }
-  finds(house.barrels(files(wrong)), /core\/a\.ts:1/, /net\/index\.ts/)
+test('barrels: only src/index.ts may re-export', () => {
+  const wrong = { 'src/core/a.ts': "export * from './b.ts'", 'src/p2p/index.ts': '' }
+  finds(layers.barrels(files(wrong)), /core\/a\.ts:1/, /p2p\/index\.ts/)
   finds(
-    house.barrels(files({ 'src/index.ts': "export { a } from './core/a.ts'", 'src/core/a.ts': 'export const a = 1' })),
+    layers.barrels(files({ 'src/index.ts': "export { a } from './core/a.ts'", 'src/core/a.ts': 'export const a = 1' })),
   )
 })
 
-test('dead exports: what nobody imports is found', () => {
+test('dead exports: an export that is never imported is found', () => {
   const wrong = {
     'src/core/a.ts': 'export const used = 1\nexport function unused() {}\nexport class Alone {}\nexport type Lone = 1',
     'src/core/b.ts': "import { used } from './a.ts'\nimport * as c from './c.ts'\nc.taken()",
     'src/core/c.ts': 'export const taken = 1, left = 2',
   }
-  finds(house.deadExports(files(wrong)), /'unused'/, /'Alone'/, /'Lone'/, /c\.ts:1: nobody imports 'left'/)
+  finds(layers.deadExports(files(wrong)), /'unused'/, /'Alone'/, /'Lone'/, /c\.ts:1: nobody imports 'left'/)
   const right = {
     'src/core/a.ts':
       'export interface Shape { side: Side }\nexport type Side = 1\nexport const a = (shape: Shape) => shape',
@@ -144,18 +153,18 @@ test('dead exports: what nobody imports is found', () => {
       "const { lazy } = await import('../src/core/b.ts')\nimport type * as B from '../src/core/b.ts'\nlet t: B.T",
     'src/cli/launch.js': 'const { started: run } = await import(path)',
   }
-  finds(house.deadExports(files(right)))
+  finds(layers.deadExports(files(right)))
 })
 
-test('dead files: what nothing imports or starts is found', () => {
+test('dead files: a file that is never imported or started is found', () => {
   const texts = {
     'src/core/lone.ts': '',
-    'src/lab/bench/role.ts': '',
+    'src/bench/role.ts': '',
     'src/bench/a.ts': "fork(new URL('./role.js', import.meta.url))",
     'src/cli/launch.js': "import '../bench/a.ts'",
     'src/index.ts': '',
   }
-  finds(house.deadFiles(files(texts), '{ "bin": "src/cli/launch.js" }'), /src\/core\/lone\.ts/)
+  finds(layers.deadFiles(files(texts), '{ "bin": "src/cli/launch.js" }'), /src\/core\/lone\.ts/)
 })
 
 test('openings: a file without prose at its beginning is found', () => {
@@ -174,12 +183,31 @@ test('openings: a file without prose at its beginning is found', () => {
   finds(style.openings(files(right)))
 })
 
-test('names: empty words and other cases are found', () => {
+test('names: vague words and names that are not kebab-case are found', () => {
   finds(style.fileNames(['src/core/string-utils.ts']), /'utils' says nothing/)
   finds(style.fileNames(['src/helpers/a.ts']), /'helpers' says nothing/)
   finds(style.fileNames(['src/core/BlockStore.ts']), /kebab-case/)
   finds(style.fileNames(['test/core/block_store.test.ts']), /kebab-case/)
   finds(style.fileNames(['src/core/dht-key.ts', 'test/core/block.test.ts', 'README.md', 'test/data/A_b.bin']))
+})
+
+test('classes: a name that two classes of src share is found, exported or not', () => {
+  const wrong = {
+    'src/core/a.ts': 'export class Journal {}',
+    'src/folders/b.ts': 'class Other {}\nclass Journal {}',
+    'src/folders/c.js': 'const make = () => class Other {}',
+  }
+  finds(
+    style.duplicateClasses(files(wrong)),
+    /b\.ts:2: class 'Journal' .* src\/core\/a\.ts:1/,
+    /c\.js:1: class 'Other'/,
+  )
+  const right = {
+    'src/core/a.ts': 'export class Journal {}\nuse(class {})',
+    'src/folders/b.ts': 'interface Journal {}\nuse(class {})',
+    'test/c.ts': 'class Journal {}',
+  }
+  finds(style.duplicateClasses(files(right)))
 })
 
 test('lengths: long files and functions are found, and exceptions that are not needed', () => {
@@ -195,22 +223,22 @@ test('lengths: long files and functions are found, and exceptions that are not n
   finds(style.lengths(files({ 'src/core/b.ts': '' }), { 'src/core/b.ts': 'a table' }), /remove its exception/)
 })
 
-test('ports: every way to read a clock or throw dice is found outside of base', () => {
+test('ports: direct use of clocks, timers or randomness outside base is found', () => {
   const ways = 'Date.now(); new Date(); Math.random(); performance.now(); setTimeout(f, 1); setInterval(f, 1)'
   const sources = files({
-    'src/net/a.ts': `${ways}; AbortSignal.timeout(5)`,
+    'src/p2p/a.ts': `${ways}; AbortSignal.timeout(5)`,
     'src/base/clock.ts': ways,
     'test/a.ts': ways,
   })
   assert.equal(style.ports(sources, {}).length, 7)
-  finds(style.ports(sources, { 'src/net/a.ts': 'a reason' }))
+  finds(style.ports(sources, { 'src/p2p/a.ts': 'a reason' }))
   finds(
-    style.ports(files({ 'src/net/a.ts': 'new Date(5); clock.timer(1, f)' }), { 'src/net/a.ts': 'old' }),
+    style.ports(files({ 'src/p2p/a.ts': 'new Date(5); clock.timer(1, f)' }), { 'src/p2p/a.ts': 'old' }),
     /no exception/,
   )
 })
 
-test('silenced: any, and orders to tools without a reason, are found', () => {
+test('silenced: `any` and suppression comments without a reason are found', () => {
   const wrong = `let a: any
 // @ts-ignore because I say so, at length
 // @ts-expect-error
@@ -223,14 +251,14 @@ test('silenced: any, and orders to tools without a reason, are found', () => {
   finds(style.silenced(files({ 'test/a.ts': right })))
 })
 
-test('plain syntax: what types would leave behind is found', () => {
+test('plain syntax: non-erasable syntax and default exports are found', () => {
   const wrong =
     'enum E { A }\nnamespace N { export const a = 1 }\nclass C { constructor(private a: string) {} }\nexport default 1'
   assert.equal(style.plainSyntax(files({ 'src/core/a.ts': wrong })).length, 4)
   finds(style.plainSyntax(files({ 'src/core/a.ts': 'declare const a: unique symbol\nexport const b = 1' })))
 })
 
-test('options: one that nobody reads is found', () => {
+test('options: an unread option is found', () => {
   const declared =
     'export interface AddOptions { read?: 1; taken?: 1; dead?: 1; only?: 1 }\ntype HostConfig = { gone: 1 }'
   const reading = 'const f = (o) => o.read; const g = ({ taken }) => taken; call({ dead: 1 }); o.only = 1'
@@ -242,30 +270,30 @@ test('options: one that nobody reads is found', () => {
   )
 })
 
-test('limits: one that nothing goes by is found', () => {
+test('limits: an unused limit is found', () => {
   const declared = {
     'src/core/limits.ts': 'export const limits = { used: 1, dead: 2 } as const',
     'src/core/times.ts': 'export const times = { used: 1 } as const',
   }
   finds(
-    promises.unusedLimits(files({ ...declared, 'src/net/a.ts': 'f(limits.used)', 'test/a.ts': 'limits.dead' })),
+    promises.unusedLimits(files({ ...declared, 'src/p2p/a.ts': 'f(limits.used)', 'test/a.ts': 'limits.dead' })),
     /limits\.dead/,
     /times\.used/,
   )
   finds(promises.unusedLimits([]), /limits\.ts: is missing/, /times\.ts: is missing/)
 })
 
-test('error codes: one that is not thrown, or not explained, is found', () => {
+test('error codes: a code that is never thrown, or has no exit code, is found', () => {
   const declared = "export type NetErrorCode = 'DIAL_FAILED' | 'NEVER'"
   const thrown = "throw new NetError('DIAL_FAILED', 'why'); if (code === 'NEVER') ok()"
   const table = 'const meanings = { NEVER: [1, 500] }'
-  const sources = { 'src/network/p2p/errors.ts': declared, 'src/net/a.ts': thrown }
+  const sources = { 'src/p2p/errors.ts': declared, 'src/p2p/a.ts': thrown }
   finds(
     promises.errorCodes(files({ ...sources, 'src/peer/home/errors.ts': table })),
     /no exit code and HTTP status for DIAL_FAILED/,
     /nothing throws NEVER/,
   )
-  finds(promises.errorCodes(files(sources)), /src\/home\/errors\.ts: is missing/)
+  finds(promises.errorCodes(files(sources)), /src\/peer\/home\/errors\.ts: is missing/)
 })
 
 test('README: commands that do not exist are found', () => {

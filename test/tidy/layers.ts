@@ -1,4 +1,4 @@
-// Who may import what: the floors of the house, the fences around vendors, and what nobody imports.
+// The import rules: the layer of each component, the packages that it may use, and checks for cycles and dead code.
 import { builtinModules } from 'node:module'
 import {
   type Finding,
@@ -12,37 +12,37 @@ import {
   type SyntaxNode,
 } from './source.ts'
 
-interface Room {
-  floor: number
-  /** Folders that it may import from, besides its own; or all that are on lower floors. */
+interface Component {
+  layer: number
+  /** The other components that it may import; `below` allows all in lower layers. */
   imports: string[] | 'below'
   /** Packages that it may import; a star stands for the rest of a name. */
-  vendors: string[]
+  packages: string[]
 }
 
 const adapted = ['api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
-const words = ['multiformats', 'multiformats/*', 'uint8arrays/*']
+const formats = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
-const component = (vendors: string[], imports: string[] = ['base', 'core']): Room => ({
-  floor: 3,
+const inLayer3 = (packages: string[], imports: string[] = ['base', 'core']): Component => ({
+  layer: 3,
   imports,
-  vendors: [...words, ...vendors],
+  packages: [...formats, ...packages],
 })
 
-/** The folders of src. One that does not exist yet has its place already. */
-const house: Record<string, Room> = {
-  base: { floor: 0, imports: [], vendors: ['node:crypto', 'node:fs', 'node:timers'] },
+/** The components of src, by directory name. */
+const components: Record<string, Component> = {
+  base: { layer: 0, imports: [], packages: ['node:crypto', 'node:fs', 'node:timers'] },
   core: {
-    floor: 1,
+    layer: 1,
     imports: ['base'],
-    vendors: [...words, '@ipld/dag-cbor', 'ipns', 'node:crypto', '@noble/hashes/*', 'hash-wasm'],
+    packages: [...formats, '@ipld/dag-cbor', 'ipns', 'node:crypto', '@noble/hashes/*', 'hash-wasm'],
   },
-  api: { floor: 2, imports: ['base', 'core'], vendors: [] },
-  placement: { floor: 2, imports: ['base', 'core'], vendors: words },
+  api: { layer: 2, imports: ['base', 'core'], packages: [] },
+  placement: { layer: 2, imports: ['base', 'core'], packages: formats },
   // `chattr` makes a file that is written in place.
-  store: component(['lmdb', 'node:child_process', ...disk]),
+  store: inLayer3(['lmdb', 'node:child_process', ...disk]),
   // `sync` makes many files durable at once, and a thread writes them.
-  files: component([
+  files: inLayer3([
     'ipfs-unixfs',
     'modern-tar',
     'compress-commons',
@@ -51,12 +51,13 @@ const house: Record<string, Room> = {
     '@ipld/*',
     '@multiformats/murmur3',
     '@napi-rs/xattr',
+    'node:ffi',
     'node:child_process',
     'node:events',
     'node:worker_threads',
     ...disk,
   ]),
-  net: component([
+  p2p: inLayer3([
     'libp2p',
     '@libp2p/*',
     'multicast-dns',
@@ -71,24 +72,27 @@ const house: Record<string, Room> = {
     'node:module',
     'node:net',
     'node:os',
+    'node:http',
+    'node:https',
+    'ws',
   ]),
-  members: component(['@ipld/dag-cbor']),
-  rights: component([]),
-  routing: component(['@ipld/dag-cbor'], ['api', 'base', 'core']),
-  exchange: component(['@ipld/dag-cbor']),
-  records: component(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
-  pins: component(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
+  members: inLayer3(['@ipld/dag-cbor']),
+  rights: inLayer3([]),
+  routing: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core']),
+  exchange: inLayer3(['@ipld/dag-cbor']),
+  records: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
+  pins: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
   folders: {
-    floor: 4,
+    layer: 4,
     imports: 'below',
-    vendors: [...words, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
+    packages: [...formats, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
   },
   // It applies the rules of a shared directory to what programs write.
   mount: {
-    floor: 5,
+    layer: 5,
     imports: ['base', 'core', 'folders'],
-    vendors: [
-      ...words,
+    packages: [
+      ...formats,
       ...disk,
       'node:module',
       'node:net',
@@ -99,13 +103,17 @@ const house: Record<string, Room> = {
       'fuse-napi',
     ],
   },
-  home: { floor: 5, imports: 'below', vendors: [...words, ...disk, 'node:crypto', 'node:net', 'node:os', 'node:tls'] },
-  node: { floor: 6, imports: 'below', vendors: [...words, 'node:crypto', 'node:v8'] },
-  operations: {
-    floor: 7,
+  home: {
+    layer: 5,
     imports: 'below',
-    vendors: [
-      ...words,
+    packages: [...formats, ...disk, 'node:crypto', 'node:net', 'node:os', 'node:tls'],
+  },
+  node: { layer: 6, imports: 'below', packages: [...formats, 'node:crypto', 'node:v8'] },
+  operations: {
+    layer: 7,
+    imports: 'below',
+    packages: [
+      ...formats,
       ...disk,
       'node:child_process',
       'node:crypto',
@@ -123,12 +131,12 @@ const house: Record<string, Room> = {
     ],
   },
   http: {
-    floor: 8,
+    layer: 8,
     imports: ['api', 'base', 'core', 'home', 'operations'],
-    vendors: [...words, ...disk, 'fastify', '@fastify/busboy', 'mime', 'sax', 'node:*'],
+    packages: [...formats, ...disk, 'fastify', '@fastify/busboy', 'mime', 'sax', 'node:*'],
   },
   sim: {
-    floor: 8,
+    layer: 8,
     imports: [
       'api',
       'base',
@@ -136,7 +144,7 @@ const house: Record<string, Room> = {
       'files',
       'folders',
       'home',
-      'net',
+      'p2p',
       'node',
       'operations',
       'rights',
@@ -145,42 +153,66 @@ const house: Record<string, Room> = {
       'routing',
       'store',
     ],
-    vendors: words,
+    packages: formats,
   },
   gateway: {
-    floor: 9,
+    layer: 9,
     imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
-    vendors: [...words, 'node:crypto', 'node:http'],
+    packages: [...formats, 'node:crypto', 'node:http'],
   },
-  s3: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'mime', 'hash-wasm'] },
-  webdav: { floor: 9, imports: adapted, vendors: [...words, 'node:*', 'sax', 'mime'] },
-  bench: { floor: 9, imports: 'below', vendors: [...words, 'node:*', 'libp2p', '@libp2p/*'] },
+  s3: { layer: 9, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },
+  webdav: { layer: 9, imports: adapted, packages: [...formats, 'node:*', 'sax', 'mime'] },
+  bench: { layer: 9, imports: 'below', packages: [...formats, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
-  page: { floor: 11, imports: [], vendors: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
-  servers: { floor: 10, imports: 'below', vendors: ['node:crypto'] },
-  library: { floor: 11, imports: 'below', vendors: [...words, ...disk, 'node:os', 'node:stream', 'node:util/types'] },
-  cli: { floor: 11, imports: 'below', vendors: [...words, 'commander', 'cli-progress', 'uqr', 'node:*'] },
-  '': { floor: 12, imports: 'below', vendors: [] },
+  page: { layer: 11, imports: [], packages: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
+  servers: { layer: 10, imports: 'below', packages: ['node:crypto'] },
+  library: {
+    layer: 11,
+    imports: 'below',
+    packages: [...formats, ...disk, 'node:os', 'node:stream', 'node:util/types'],
+  },
+  cli: { layer: 11, imports: 'below', packages: [...formats, 'commander', 'cli-progress', 'uqr', 'node:*'] },
+  '': { layer: 12, imports: 'below', packages: [] },
+}
+
+/** These directories count as part of `operations`, which composes them and shares code with them. */
+const subsystems = [
+  'access-keys',
+  'autostart',
+  'buckets',
+  'devices',
+  'health',
+  'http-client',
+  'kits',
+  'kubo',
+  'links',
+  'mounts',
+  'thumbnails',
+]
+
+function componentOf(path: string): string | undefined {
+  const folder = folderOf(path)
+  return subsystems.includes(folder!) ? 'operations' : folder
 }
 
 const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(path) !== undefined)
 
-/** Imports go down the house, types included, and components do not know each other. */
-export function floors(sources: Source[]): Finding[] {
+/** A component imports only from lower layers, and only the components allowed for it. Type imports count too. */
+export function importDirection(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) => {
-    const own = folderOf(source.path)!
-    const room = house[own]
-    if (!room)
-      return [`${source.path}: folder '${own}' has no floor; give it one in the design and in test/tidy/layers.ts`]
+    const own = componentOf(source.path)!
+    const component = components[own]
+    if (!component)
+      return [`${source.path}: component '${own}' has no layer; give it one in the design and in test/tidy/layers.ts`]
     return importsOf(source).flatMap(({ path, line }) => {
       if (path === undefined) return []
-      const other = folderOf(path)
+      const other = componentOf(path)
       if (other === own) return []
-      const below = other !== undefined && (house[other]?.floor ?? 12) < room.floor
-      const allowed = room.imports === 'below' ? below : below && room.imports.includes(other!)
+      const below = other !== undefined && (components[other]?.layer ?? 12) < component.layer
+      const allowed = component.imports === 'below' ? below : below && component.imports.includes(other!)
       if (allowed) return []
       return [
-        `${source.path}:${line}: ${own} may not import ${path}; take it as a port, or move what both need down a floor`,
+        `${source.path}:${line}: ${own} may not import ${path}; take it as a port, or move what both need down a layer`,
       ]
     })
   })
@@ -201,7 +233,11 @@ const releasing: [pattern: RegExp, paths: string[]][] = [
   [/\b(custody\.(beforeDrop|beforeReplace|keep))\(/g, ['src/content/pins/protection.ts']],
   [
     /kind: 'proven', root\b/g,
-    ['src/content/pins/reconcile/release-proof.ts', 'src/content/pins/groups/local-groups.ts', 'src/folders/registry/closed-folders.ts'],
+    [
+      'src/content/pins/reconcile/release-proof.ts',
+      'src/content/pins/groups/local-groups.ts',
+      'src/folders/registry/closed-folders.ts',
+    ],
   ],
   [/holdings\.release\(/g, ['src/content/pins/holder/holder.ts']],
   [/holder\.release\(/g, ['src/content/pins/reconcile/reconciler.ts']],
@@ -221,10 +257,10 @@ export function releases(sources: Source[]): Finding[] {
 /** The checkers of the simulations may read the stored formats. */
 export function internals(sources: Source[]): Finding[] {
   return sources
-    .filter(({ path }) => path.startsWith('src/') && !/^src\/(pins|sim)\//.test(path))
+    .filter(({ path }) => path.startsWith('src/') && !/^src\/(content\/pins|lab\/sim)\//.test(path))
     .flatMap((source) =>
       importsOf(source)
-        .filter(({ path }) => path?.startsWith('src/pins/groups/'))
+        .filter(({ path }) => path?.startsWith('src/content/pins/groups/'))
         .map(
           ({ path, line }) =>
             `${source.path}:${line}: ${path} is internal; use src/content/pins/pool.ts or src/content/pins/folder-set.ts`,
@@ -232,17 +268,19 @@ export function internals(sources: Source[]): Finding[] {
     )
 }
 
-/** Each package is imported where it belongs and nowhere else. */
-export function fences(sources: Source[]): Finding[] {
+/** A component imports only the packages listed for it. */
+export function allowedPackages(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) =>
     importsOf(source).flatMap(({ specifier, path, line }) => {
       if (path !== undefined || specifier === '') return []
-      const vendors = house[folderOf(source.path)!]?.vendors ?? []
-      const isAllowed = vendors.some((vendor) =>
-        vendor.endsWith('*') ? specifier.startsWith(vendor.slice(0, -1)) : specifier === vendor,
+      const packages = components[componentOf(source.path)!]?.packages ?? []
+      const isAllowed = packages.some((pattern) =>
+        pattern.endsWith('*') ? specifier.startsWith(pattern.slice(0, -1)) : specifier === pattern,
       )
       if (isAllowed) return []
-      return [`${source.path}:${line}: '${specifier}' is fenced off here; use the folder that wraps it, through a port`]
+      return [
+        `${source.path}:${line}: '${specifier}' is not an allowed package here; use the component that wraps it, through a port`,
+      ]
     }),
   )
 }
@@ -293,7 +331,7 @@ export function cycles(sources: Source[]): Finding[] {
   const visit = (path: string, above: string[]) => {
     if (above.includes(path)) {
       const ring = [...above.slice(above.indexOf(path)), path].join(' -> ')
-      findings.push(`${path}: imports go round in a circle (${ring}); move what they share to a file of its own`)
+      findings.push(`${path}: import cycle (${ring}); move what they share to a file of its own`)
       return
     }
     if (finished.has(path)) return
@@ -304,7 +342,7 @@ export function cycles(sources: Source[]): Finding[] {
   return findings
 }
 
-/** Only src/index.ts passes on what others export. */
+/** Only src/index.ts may re-export. */
 export function barrels(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) => {
     if (source.path === 'src/index.ts') return []
@@ -344,7 +382,7 @@ function usedNames(sources: Source[]): Map<string, Set<string>> {
   return used
 }
 
-/** Every file of src is imported, or named in a text (a program that is started), or is where a program begins. */
+/** Every file of src is imported, is named in a string (to be started as a process), or is an entry point. */
 export function deadFiles(sources: Source[], manifest: string): Finding[] {
   const imported = new Set(sources.flatMap(importsOf).map(({ path }: Import) => path))
   const texts = inSource(sources).flatMap(({ program }) =>
@@ -389,7 +427,7 @@ function exportsOf(source: Source): Export[] {
   })
 }
 
-/** The types in a declaration's signature; what a function does inside is its own business. */
+/** The names of the types that a declaration refers to. */
 function mentionedTypes(node: SyntaxNode): Set<string> {
   const mentions = new Set<string>()
   for (const { node: inner } of nodesOf(node)) {

@@ -1,5 +1,5 @@
-// What is declared is kept: options are read, limits hold, error codes are thrown and explained, and the commands of the
-// README exist.
+// Checks that declarations take effect: options are read, limits are used, error codes are thrown and mapped, and the
+// commands and paths in documents exist.
 import { type Finding, folderOf, isNode, lineOf, nameOf, nodesOf, type Source, type SyntaxNode } from './source.ts'
 import { readsOf } from './style.ts'
 
@@ -30,7 +30,7 @@ function propertiesOf(declaration: SyntaxNode): SyntaxNode[] {
 
 const tables = { limits: 'src/core/limits.ts', times: 'src/core/times.ts' }
 
-/** Every limit and time of the core is what some code goes by. */
+/** Every entry of the core's `limits` and `times` is used. */
 export function unusedLimits(sources: Source[]): Finding[] {
   const uses = new Set<string>()
   for (const { program } of inSource(sources))
@@ -45,7 +45,7 @@ export function unusedLimits(sources: Source[]): Finding[] {
     return declarations
       .flatMap(({ node }) => keysOf(node.init as SyntaxNode))
       .filter((key) => !uses.has(`${table}.${key}`))
-      .map((key) => `${declaredIn}: nothing goes by ${table}.${key}; enforce it or remove it`)
+      .map((key) => `${declaredIn}: nothing uses ${table}.${key}; enforce it or remove it`)
   })
 }
 
@@ -81,7 +81,7 @@ function literalsOf(alias: SyntaxNode): { code: string; start: number }[] {
   )
 }
 
-/** The texts that code computes with: those in types, in keys of objects and in comparisons are none. */
+/** The string literals used as values, which excludes those in types, object keys and comparisons. */
 function textsInCode(program: SyntaxNode): string[] {
   const texts: string[] = []
   const visit = (node: SyntaxNode) => {

@@ -102,7 +102,7 @@ export function nameOf(node: unknown): string | undefined {
 
 /** The folder of a file of src: `store` for `src/content/store/writer.ts`, '' for `src/index.ts`; undefined outside of src. */
 export function folderOf(path: string): string | undefined {
-  const match = /^src\/(?:([^/]+)\/)?/.exec(path)
+  const match = /^src\/(?:(?:content|network|peer|interfaces|lab)\/)?(?:([^/]+)\/)?/.exec(path)
   return match ? (match[1] ?? '') : undefined
 }
 

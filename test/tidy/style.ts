@@ -1,4 +1,4 @@
-// How a file looks: what it opens with, its name and length, and words that have no place in it.
+// Style checks: opening comments, the names of files and classes, lengths, and forbidden constructs.
 import { type Finding, folderOf, isNode, lineOf, nameOf, nodesOf, type Source, type SyntaxNode } from './source.ts'
 
 const inSource = (sources: Source[]) => sources.filter(({ path }) => folderOf(path) !== undefined)
@@ -36,6 +36,23 @@ export function fileNames(paths: string[]): Finding[] {
     const odd = bare.find((part) => !/^[a-z0-9]+(-[a-z0-9]+)*$/.test(part))
     return odd === undefined ? [] : [`${path}: write '${odd}' in kebab-case`]
   })
+}
+
+/** Class names are unique in src, exported or not, so that a search or a stack trace leads to one class. */
+export function duplicateClasses(sources: Source[]): Finding[] {
+  const firstPlaces = new Map<string, string>()
+  const findings: Finding[] = []
+  for (const source of inSource(sources)) {
+    for (const { node } of nodesOf(source.program)) {
+      const name = node.type === 'ClassDeclaration' || node.type === 'ClassExpression' ? nameOf(node.id) : undefined
+      if (name === undefined) continue
+      const place = `${source.path}:${lineOf(source, node.start)}`
+      const first = firstPlaces.get(name)
+      if (first) findings.push(`${place}: class '${name}' is also declared at ${first}; give one a more specific name`)
+      else firstPlaces.set(name, place)
+    }
+  }
+  return findings
 }
 
 /** What may be longer: a path, or a path and a function, with the reason. */
@@ -80,7 +97,7 @@ const forbiddenMembers = new Set([
   'crypto.randomUUID',
 ])
 
-/** Time and chance come from the ports in base, so that a test can turn hours into microseconds. */
+/** Time and randomness come from the ports in base, so that tests can control them. */
 export function ports(sources: Source[], exceptions: Reasons): Finding[] {
   const unneeded = new Set(Object.keys(exceptions))
   const findings = inSource(sources).flatMap((source) => {
@@ -120,7 +137,7 @@ export function silenced(sources: Source[]): Finding[] {
       const reason = order[2]!.replace(/^[^:]*:?/, '').trim()
       return reason.length >= 10 && !order[1]!.includes('ts-ignore')
         ? []
-        : [`${source.path}:${lineOf(source, start)}: mend what ${order[1]} silences, or say why it must be so`]
+        : [`${source.path}:${lineOf(source, start)}: fix what ${order[1]} silences, or say why it must be so`]
     })
     return [...anys, ...orders]
   })
@@ -128,7 +145,9 @@ export function silenced(sources: Source[]): Finding[] {
 
 const erased = /^(TSEnumDeclaration|TSModuleDeclaration|TSParameterProperty|ExportDefaultDeclaration)$/
 
-/** Types vanish without a trace: no enums, namespaces and parameter properties. Exports have names. */
+/**
+ * Only erasable TypeScript syntax is allowed: no enums, namespaces or parameter properties. No default exports either.
+ */
 export function plainSyntax(sources: Source[]): Finding[] {
   return inSource(sources).flatMap((source) =>
     [...nodesOf(source.program)]

@@ -47,6 +47,13 @@ function areEqual(one, other) {
 await linux.start()
 let peer = await windows.start()
 
+test('the system is asked about placeholders', async () => {
+  // Without an answer from the system, a file of this size would count as one.
+  const code = `import('./src/content/files/system/placeholders.ts').then(async ({ isPlaceholder }) =>
+    console.log(await isPlaceholder('package.json', { size: 1e6 })))`
+  assert.match(await outputOf(onWindows(windowsNode, '-e', code)), /^false/)
+})
+
 test('Windows joins and receives a folder with a large file and a path beyond MAX_PATH', async () => {
   for (let at = 0; at < 300; at++) write(`album ${at % 10}/Füße ${at}.jpg`, randomBytes(at * 200))
   write('film.bin', randomBytes(20_000_000))
@@ -130,7 +137,7 @@ test('what Windows cannot store is reported there and kept on Linux', async () =
   const names = ['nul.txt', 'COM1', 'a:b', 'dot.', 'back\\slash', 'aux/inside.txt', 'what?']
   for (const name of [...names, 'twin', 'TWIN']) write(`odd/${name}`, name)
   fs.symlinkSync('twin', `${here}/odd/link`)
-  await statusShows(/Windows (keeps|does not allow)/)
+  await statusShows(/Windows (reserves|does not allow)/)
   await windows.json('folder', 'scan', 'photos')
   await outputOf(script("fs.writeFileSync('later.txt', 'later')"))
   await arrives(`${here}/later.txt`, 'later')

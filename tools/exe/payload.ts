@@ -12,7 +12,7 @@ const ownFiles = [
   'package.json',
   'LICENSE',
   'src/cli/{launch,joined,diagnosis}.js',
-  'src/page/**',
+  'src/interfaces/page/**',
   'dist/bundle/{*.js,LICENSES}',
 ]
 const rendezvousFiles = `dist/hyperdht/{index.cjs,LICENSES,${process.platform}-${process.arch}/*}`
