@@ -15,7 +15,7 @@ groups:
         expr: up{job="potluck"} == 0
         for: 2h
         annotations:
-          summary: "{{ $labels.instance }} does not answer; after repair.grace its copies are made anew elsewhere"
+          summary: "{{ $labels.instance }} does not answer; after repair.grace its copies are rebuilt elsewhere"
       - alert: PotluckFull
         expr: potluck_held_bytes / (potluck_capacity_bytes > 0) > 0.9
         for: 1h
