@@ -163,7 +163,7 @@ export class Disk implements FolderDisk {
   #workers(options: DiskOptions): Worker[] {
     const scanWorker: Worker = {
       name: `changes in ${options.path}`,
-      status: () => this.#paused ?? (this.#scheduler.isScanned ? 'waits for changes' : 'looks at everything'),
+      status: () => this.#paused ?? (this.#scheduler.isScanned ? 'waits for changes' : 'scans all files'),
       onWork: (wake) => {
         this.#wakeScanner = wake
       },

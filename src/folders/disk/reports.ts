@@ -49,7 +49,7 @@ export class Reports {
   }
 }
 
-export const specialReason = 'it is neither a file, nor a folder, nor a link'
+export const specialReason = 'it is not a regular file, a directory or a symbolic link'
 
 /** False for sockets and devices, which have no content, and for the directory that a file system keeps for its own repairs. */
 export const leavesFileBehind = ({ path, why }: Problem): boolean =>

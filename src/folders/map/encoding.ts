@@ -186,7 +186,7 @@ const form: Shape<Form> = {
   pack: (value) => value,
   read(value, refuse) {
     if (value === 1 || value === 2 || value === 3 || value === 4) return value
-    throw refuse('a state of another version, perhaps a newer one: update potluck here')
+    throw refuse('a state of another version, perhaps a newer one: update potluck on this machine')
   },
 }
 

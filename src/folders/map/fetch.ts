@@ -38,7 +38,7 @@ export async function fetchMap(
   const toFetch = (places: Place[]) => {
     const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
     if (awaited.size + missing.length > limits.walkItemsMax)
-      throw invalid('more directories side by side than can be read')
+      throw invalid('too many directories at one level')
     for (const { cid, at } of missing) awaited.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }

@@ -391,5 +391,5 @@ function requirePlace({ rows, parts }: Node, at: string): void {
   const isSound = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
   const isMisplaced = ([name]: readonly [string, Row], index: number) =>
     (at !== '' && !digitsOf(name).startsWith(at)) || (index > 0 && compareTexts(rows![index - 1]![0], name) >= 0)
-  if (!isSound || rows?.some(isMisplaced)) throw invalid('names at a wrong place')
+  if (!isSound || rows?.some(isMisplaced)) throw invalid('misplaced names')
 }

@@ -38,7 +38,7 @@ export class AsidePlaces {
       codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
     )
     if (there) return there
-    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
 
   /** Moves a file to the location for `aside`, and returns that path. Undefined if it is on another file system. */
@@ -68,7 +68,7 @@ export class AsidePlaces {
     if (await moveTo(asides)) return `${asides}/${name}`
     const hidden = await this.#makeHidden(path)
     if (await moveTo(hidden)) return `${hidden}/${name}`
-    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a disk of its own`)
+    throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
 
   /** Moves a file to a hidden name beside the hidden directory. */

@@ -384,7 +384,7 @@ export class Puller implements AsyncDisposable {
     const { log, onChanged } = this.#deps
     this.#postponed.fail(path, error)
     if (codeOf(error) === 'DISK_FULL') this.#needsSpace = true
-    log.debug(`'${path}' of a folder waits: ${sentenceOf(error)}`)
+    log.debug(`writing '${path}' is postponed: ${sentenceOf(error)}`)
     if (codeOf(error) === 'FILE_CHANGED') onChanged(path)
   }
 }

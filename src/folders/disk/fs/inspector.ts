@@ -317,7 +317,7 @@ export function pathIn(folder: string, name: string): string {
 }
 
 export function inUse(path: string): FilesError {
-  return new FilesError('FILE_IN_USE', `'${path}' is in use by a program, and is updated once that has closed it`, {
+  return new FilesError('FILE_IN_USE', `'${path}' is in use by a program, and is updated once the program closes it`, {
     retryable: true,
   })
 }

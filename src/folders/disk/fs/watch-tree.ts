@@ -191,7 +191,7 @@ function unlessUnwatchable(error: unknown): undefined {
 
 function explained(error: Error): Error {
   if (codeOf(error) !== 'ENOSPC') return error
-  return new Error('there are more folders than fs.inotify.max_user_watches allows', { cause: error })
+  return new Error('there are more directories than fs.inotify.max_user_watches allows', { cause: error })
 }
 
 function close(watched: Watched): void {

@@ -128,5 +128,5 @@ export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] |
 }
 
 export function heldHere(path: string): FoldersError {
-  return new FoldersError('FOLDER_PAUSED', `'${path}' is held until 'potluck folder accept' or 'revert' is run there`)
+  return new FoldersError('FOLDER_PAUSED', `'${path}' is held until 'potluck folder accept' or 'revert' is run on the machine that holds it`)
 }

@@ -152,7 +152,7 @@ export class RollbackDetector {
 
   #found(indexedMs: number): void {
     const { log, root } = this.#deps
-    if (!this.#isNew) log.warn(`'${root.path}' is older than when it was last synchronized; what differs is held`)
+    if (!this.#isNew) log.warn(`'${root.path}' is older than when it was last synchronized; files that differ are held until you run 'potluck folder accept' or 'revert'`)
     this.#isNew = true
     this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)
   }

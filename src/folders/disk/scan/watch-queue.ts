@@ -110,7 +110,7 @@ export class WatchQueue {
     const why = sentenceOf(error)
     if (why !== this.#failure)
       this.#deps.log.warn(
-        `the system does not tell of changes in ${this.#root}, which is looked through instead: ${why}`,
+        `cannot watch ${this.#root} for changes, so it is scanned periodically instead: ${why}`,
       )
     this.#failure = why
   }
