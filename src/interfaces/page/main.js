@@ -5,8 +5,10 @@
 // from `ask` and `follow` (peer.js), which run the same operations as the CLI; declare new ones in src/api first.
 // words.js formats numbers, `parts/` has shared components, and colours and spacing are variables in style.css.
 // Text needs no escaping: templates never interpret it as markup.
+// `useEffect` and its cleanup run after the user can already act. Use `useLayoutEffect` to set an input, move the
+// focus, scroll or subscribe to events.
 import { html, render } from 'htm/preact'
-import { useEffect, useErrorBoundary } from 'preact/hooks'
+import { useErrorBoundary, useLayoutEffect } from 'preact/hooks'
 import { DeviceDoor, enterDevice } from './device-door.js'
 import { useLive, watch } from './live.js'
 import { Frame } from './parts/frame.js'
@@ -42,7 +44,7 @@ function Page({ isIn, refusal }) {
   } = usePlace()
   const link = useLive((live) => live.link)
   const view = views.find((one) => one.name === name) ?? views[0]
-  useEffect(() => scrollTo(0, 0), [view])
+  useLayoutEffect(() => scrollTo(0, 0), [view])
   const [failure] = useErrorBoundary((error) => console.error(error))
   if (failure) return html`<${Outdated} />`
   if (isDevicePage && (!isIn || link === 'refused')) return html`<${DeviceDoor} refusal=${refusal} />`

@@ -1,6 +1,6 @@
 // Routing by URL fragment, such as `#/folders/photos/summer`. Navigation uses ordinary links, so that the Back button,
 // bookmarks and new tabs work.
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 
 /** Parses a fragment into its path segments (`names`) and its query. */
 export function placeOf(address) {
@@ -26,11 +26,9 @@ export function go(address) {
 
 export function usePlace() {
   const [place, set] = useState(() => placeOf(location.hash))
-  useEffect(() => {
+  useLayoutEffect(() => {
     const changed = () => set(placeOf(location.hash))
     addEventListener('hashchange', changed)
-    // The fragment may have changed between the render and this effect.
-    changed()
     return () => removeEventListener('hashchange', changed)
   }, [])
   return place

@@ -1,5 +1,5 @@
 // The uploads of this page, which continue while the user looks at another view, and the files that the user picks or drops.
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { kindOf } from './content.js'
 import { keepAwake } from './upload/awake.js'
 import { UploadQueue } from './upload/queue.js'
@@ -22,7 +22,7 @@ function changed() {
 /** @returns {UploadQueue | undefined} Undefined if there is nothing to show. */
 export function useUploads() {
   const [, draw] = useState()
-  useEffect(() => {
+  useLayoutEffect(() => {
     listeners.add(draw)
     return () => listeners.delete(draw)
   }, [])

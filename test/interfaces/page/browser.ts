@@ -106,8 +106,8 @@ export class Viewer implements AsyncDisposable {
     })
     const { url } = await this.peer.ui()
     await page.goto(origin ? `${origin}/${new URL(url).hash}` : url)
-    // In Firefox, `goto` can return before the page has read the key from its address.
-    if (isFirefox) await page.locator('#page > *').first().waitFor()
+    // `goto` can return before the page has read the key from its address.
+    await page.locator('#page > *').first().waitFor({ state: 'attached' })
     return { page, errors }
   }
 

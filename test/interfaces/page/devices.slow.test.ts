@@ -41,11 +41,11 @@ test('the owner pairs a read-only phone, sees that it was used, and revokes it',
   await device.goto(url)
   await page.getByText('phone is paired').waitFor()
   await page.getByRole('button', { name: 'Done' }).click()
+  await device.getByRole('link', { name: /photos/ }).waitFor()
   assert.deepEqual(await device.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), [
     'Folders',
     'Search',
   ])
-  await device.getByRole('link', { name: /photos/ }).waitFor()
   assert.deepEqual(await device.getByRole('main').getByRole('button').allInnerTexts(), [], 'no controls of the owner')
   await device.getByRole('link', { name: /photos/ }).click()
   await device.getByText('note.txt').waitFor()

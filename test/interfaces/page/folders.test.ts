@@ -143,6 +143,7 @@ test('dropped files are added to the folder under the pointer, and the page stay
   await page.getByText('Drop files on a folder').waitFor()
   // Where nothing moves while the peer tells more.
   await page.getByRole('link', { name: 'Folders', exact: true }).click()
+  await page.getByRole('heading', { name: 'Folders', level: 1 }).waitFor()
   const folder = page.getByRole('link', { name: /^notes/ })
   await dropOn(page, file, folder)
   await until('it is in the folder', async () => (await onDisk()) === 'list.txt,old,old/day.txt')

@@ -1,7 +1,7 @@
 // An area chart of a value over time. The library is loaded when the first chart is shown. Screen readers get the
 // latest value as a label.
 import { html } from 'htm/preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 
 const height = 150
 
@@ -11,7 +11,7 @@ const dayOf = (seconds) => days.format(seconds * 1000)
 /** `points` are `[milliseconds since 1970, value]`, the oldest first; `text` makes a value readable. */
 export function Chart({ points, text, label }) {
   const place = useRef()
-  useEffect(() => {
+  useLayoutEffect(() => {
     let chart
     let isGone = false
     const dark = matchMedia('(prefers-color-scheme: dark)')

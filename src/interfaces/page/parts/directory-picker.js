@@ -1,6 +1,6 @@
 // Chooses a directory on the peer's machine, by browsing or by typing its path. A browser's own picker shows only the browser's machine.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ask } from '../peer.js'
 import { sentence } from '../words.js'
 import { Icon } from './icon.js'
@@ -19,18 +19,24 @@ export function DirectoryPicker({ needsChoice, onChange }) {
   const [place, setPlace] = useState(/** @type {Place | undefined} */ (undefined))
   const [typed, setTyped] = useState('')
   const [failure, setFailure] = useState('')
-  const open = (/** @type {string | undefined} */ path) =>
+  // Counts the user's actions, so that a late answer does not replace what was typed or opened since.
+  const actions = useRef(0)
+  const open = (/** @type {string | undefined} */ path) => {
+    const action = ++actions.current
     ask('folder/places', { path }).then(
       (/** @type {Place} */ found) => {
+        if (action !== actions.current) return setPlace((shown) => shown ?? found)
         setPlace(found)
         setTyped(found.path)
         setFailure('')
         if (path !== undefined || !needsChoice) onChange(found.path)
       },
-      (error) => setFailure(error.message),
+      (error) => action === actions.current && setFailure(error.message),
     )
-  useEffect(() => void open(undefined), [])
+  }
+  useLayoutEffect(() => open(undefined), [])
   const type = (/** @type {{ target: HTMLInputElement }} */ { target: { value } }) => {
+    actions.current++
     setTyped(value)
     onChange(value === place?.path ? value : undefined)
   }

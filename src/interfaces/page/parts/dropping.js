@@ -1,7 +1,7 @@
 // Uploads by drag and drop, in every view. Files dropped on a link to a folder are added to that folder, and otherwise
 // to the open one. During the drag, a hint shows the destination, or where to drop them instead.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { placeOf } from '../place.js'
 import { droppedFiles, uploadTo } from '../uploads.js'
 import { say, sayWrong } from './notice.js'
@@ -10,7 +10,7 @@ const nowhere = 'Drop files on a folder, or open it first'
 
 export function Dropping() {
   const [text, set] = useState()
-  useEffect(() => {
+  useLayoutEffect(() => {
     // Ignore drags that start within the page, such as of a thumbnail.
     let isOwn = false
     const listeners = {

@@ -1,6 +1,6 @@
 // The frame around all views: the navigation, the name of this machine, and a banner when the peer is unreachable.
 import { html } from 'htm/preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { useDevice, useLive } from '../live.js'
 import { to } from '../place.js'
 import { Dropping } from './dropping.js'
@@ -14,10 +14,12 @@ export function Frame({ views, view, children }) {
   const isReadOnly = useDevice()?.isReadOnly
   const main = useRef()
   const last = useRef(view)
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = view.name === 'home' ? 'potluck' : `${view.title} · potluck`
     // Move the focus to the new view, so that keyboard and screen reader users do not stay on the navigation link.
-    if (last.current !== view) main.current.focus({ preventScroll: true })
+    // A view that has focused one of its own fields keeps that focus.
+    if (last.current !== view && !main.current.contains(document.activeElement))
+      main.current.focus({ preventScroll: true })
     last.current = view
   }, [view])
   return html`

@@ -1,13 +1,13 @@
 // A dialog that asks for the name of a file or directory. It stays open and shows the reason if the name is refused.
 import { html } from 'htm/preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Act } from './act.js'
 import { Dialog } from './dialog.js'
 
 /** @param {{ title: string, action: string, initial?: string, run: (name: string) => Promise<void>, onClose: () => void }} props */
 export function NameDialog({ title, action, initial = '', run, onClose }) {
   const field = useRef(/** @type {HTMLInputElement | null} */ (null))
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!field.current) return
     field.current.value = initial
     field.current.focus()

@@ -1,7 +1,7 @@
 // Toast notifications at the edge of the page, for results that the user might not otherwise see. They disappear
 // automatically, except for errors, which stay until they are dismissed.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { after } from '../clock.js'
 import { Icon } from './icon.js'
 
@@ -35,7 +35,7 @@ export function sayWrong({ message: text }) {
 
 export function Notices() {
   const [shown, show] = useState(notices)
-  useEffect(() => {
+  useLayoutEffect(() => {
     draw = show
   }, [])
   return html`

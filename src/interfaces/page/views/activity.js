@@ -5,6 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { groupBy } from '../group-by.js'
 import { useLive, useNow } from '../live.js'
 import { Icon } from '../parts/icon.js'
+import { useNewest } from '../parts/newest.js'
 import { sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
@@ -18,9 +19,9 @@ export function Activity() {
   const now = useNow()
   const mark = useLive(({ folders }) => folders?.map(({ changes }) => changes[0]?.at).join())
   const [count, want] = useState(atFirst)
-  const [all, set] = useState()
+  const [all, receiver] = useNewest()
   useEffect(() => {
-    ask('activity', { most: count }).then(set, sayWrong)
+    ask('activity', { most: count }).then(receiver(), sayWrong)
   }, [now, mark, count])
   if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
   const days = groupBy(all, ({ at }) => dayText(at, now))

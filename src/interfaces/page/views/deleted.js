@@ -1,10 +1,11 @@
 // The deleted files of a folder, newest first. They can be restored for as long as the folder keeps versions.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect } from 'preact/hooks'
 import { runBatch } from '../batch.js'
 import { useLive, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Icon } from '../parts/icon.js'
+import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { agoText, counted } from '../words.js'
@@ -14,12 +15,14 @@ const shownMost = 200
 export function Deleted({ name, path, isReadOnly }) {
   const now = useNow()
   const mark = useLive(({ folders }) => folders?.find((one) => one.name === name)?.changes[0]?.at)
-  const [deleted, set] = useState()
+  const [deleted, receiver, set] = useNewest()
   const place = path.join('/')
   useEffect(() => {
     const asked = { name, most: 5_000, ...(place && { file: place }) }
     const isHere = (one) => !place || `${one.path}/`.startsWith(`${place}/`)
-    ask('folder/versions', asked).then((changes) => set(goneOf(changes.filter(isHere))), sayWrong)
+    ask('folder/versions', asked)
+      .then((changes) => goneOf(changes.filter(isHere)))
+      .then(receiver(), sayWrong)
   }, [name, place, mark])
   if (!deleted) return html`<p class="quiet" role="status">Looking for what was deleted …</p>`
   if (deleted.length === 0)

@@ -2,7 +2,7 @@
 // The peer stores the step, so a reload continues there. Every step can be done later elsewhere in the page.
 
 import { html } from 'htm/preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
@@ -37,7 +37,7 @@ export function FirstRun({ step, onChange, ...live }) {
   const at = steps.findIndex((one) => one.step === step)
   const { title, View } = /** @type {(typeof steps)[number]} */ (steps[at])
   const heading = useRef(/** @type {HTMLElement | null} */ (null))
-  useEffect(() => heading.current?.focus(), [step])
+  useLayoutEffect(() => heading.current?.focus(), [step])
   const goTo = (/** @type {number} */ index) => async () => {
     await ask('setup', { step: steps[index]?.step ?? 'done' })
     onChange()

@@ -2,7 +2,7 @@
 // `path`. The query `?file=` shows a file, `?deleted` the deleted files, and `?snapshots` the snapshots.
 
 import { html } from 'htm/preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { addressOf } from '../content.js'
 import { useListing } from '../listing.js'
 import { useDevice, useLive, useNow } from '../live.js'
@@ -34,7 +34,7 @@ const readerText = ({ machine, peerId, access }) => `${machine ?? peerId}${acces
 
 export function Folder(props) {
   const folders = useLive((live) => live.folders)
-  useEffect(() => scrollTo(0, 0), [])
+  useLayoutEffect(() => scrollTo(0, 0), [])
   if (!folders) return html`<p class="quiet" role="status">Loading your folders …</p>`
   return html`<${Directory} ...${props} folder=${folders.find((one) => one.name === props.name)} />`
 }

@@ -8,6 +8,7 @@ import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
 import { Field } from '../parts/fields.js'
 import { Icon } from '../parts/icon.js'
+import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { QrCode } from '../parts/qr.js'
 import { ask } from '../peer.js'
@@ -15,9 +16,9 @@ import { to } from '../place.js'
 import { counted, dateText, sentence, sizeText } from '../words.js'
 
 export function Links() {
-  const [links, set] = useState()
+  const [links, receiver] = useNewest()
   const [shown, show] = useState()
-  const reload = () => ask('link/ls').then(set, sayWrong)
+  const reload = () => ask('link/ls').then(receiver(), sayWrong)
   useEffect(() => void reload(), [])
   if (!links) return html`<p class="quiet" role="status">Looking for links …</p>`
   const end = async ({ url, name }) => {

@@ -1,7 +1,7 @@
 // "What would I lose if this machine died?", for this machine, another member or a zone. It shows the peer's risk report, and calls
 // nothing safe that the report has not proven.
 import { html } from 'htm/preact'
-import { useEffect } from 'preact/hooks'
+import { useLayoutEffect } from 'preact/hooks'
 import { useAnswer } from '../parts/answer.js'
 import { Icon } from '../parts/icon.js'
 import { Message } from '../parts/message.js'
@@ -22,7 +22,7 @@ const verdicts = {
 export function Risk({ machine, zone }) {
   /** @type {ReturnType<typeof useAnswer<RiskReport>>} */
   const { value: report, error, isLoading, reload } = useAnswer('risk', { machine, zone })
-  useEffect(() => scrollTo(0, 0), [])
+  useLayoutEffect(() => scrollTo(0, 0), [])
   const subject = !machine || report?.self ? 'this machine' : (report?.machine ?? 'that machine')
   return html`
     <div class="risk">

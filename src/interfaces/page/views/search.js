@@ -1,13 +1,13 @@
 // Searches files, folders and names by substring as the user types. The query is kept in the address, so that going
 // back from a result shows the results again.
 import { html } from 'htm/preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { after } from '../clock.js'
 import { kindOf } from '../content.js'
 import { Icon } from '../parts/icon.js'
 import { sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
-import { to } from '../place.js'
+import { placeOf, to } from '../place.js'
 import { sizeText } from '../words.js'
 
 const pauseMs = 250
@@ -17,13 +17,15 @@ export function Search({ query }) {
   const [words, type] = useState(query.get('for') ?? '')
   const [found, set] = useState()
   const field = useRef()
-  useEffect(() => field.current.focus(), [])
-  useEffect(() => {
+  useLayoutEffect(() => field.current.focus(), [])
+  useLayoutEffect(() => {
     const wanted = words.trim()
     if (!wanted) return set(undefined)
     const controller = new AbortController()
     const { signal } = controller
     const cancel = after(pauseMs, () => {
+      // The address changes a moment before the next view replaces this one.
+      if (placeOf(location.hash).names[0] !== 'search') return
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
       ask('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))
     })

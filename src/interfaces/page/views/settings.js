@@ -1,10 +1,11 @@
 // All settings of this machine, each with an explanation and a suitable input. The list comes from the peer, and a
 // setting that has no label here is shown by its key.
 import { html } from 'htm/preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
+import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
@@ -69,8 +70,8 @@ const groups = [
 
 /** Returns the keys and `row`, which renders one setting. Undefined until the settings are loaded. */
 function useSettings(onEdit) {
-  const [settings, set] = useState()
-  const reload = () => ask('settings').then(set, sayWrong)
+  const [settings, receiver] = useNewest()
+  const reload = () => ask('settings').then(receiver(), sayWrong)
   useEffect(() => void reload(), [])
   const row = (key, label, explain) => {
     const setting = settings.find((one) => one.key === key)
@@ -120,15 +121,14 @@ export function Settings() {
 
 function Setting({ name, label, explain, value, next, kind, choices, atOnce, onSet, onEdit }) {
   const now = next ?? value
-  const [typed, type] = useState(now)
-  useEffect(() => type(now), [now])
-  useEffect(() => onEdit?.(typed !== now), [typed !== now])
+  const [typed = now, type] = useState()
+  useLayoutEffect(() => onEdit?.(typed !== now), [typed !== now])
   const save = async (given) => {
     await ask('config', { key: name, value: given })
     say(atOnce ? `${label}: saved` : `${label}: saved; it takes effect when potluck restarts`)
-    // Reset the input: the peer may normalize it to the current value (`off` to none), so that `now` does not change.
-    type(now)
     await onSet()
+    // Show the value as the peer has normalized it, unless the user has typed another one meanwhile.
+    type((latest) => (latest === given ? undefined : latest))
   }
   const id = `set-${name}`
   return html`

@@ -7,6 +7,7 @@ import { useDevice, useNow } from '../live.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
+import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { exactName } from '../parts/other-folders.js'
 import { isPreviewedAsThumbnail, Preview } from '../parts/preview.js'
@@ -90,9 +91,9 @@ const versionsShown = 100
 
 function Versions({ name, file, entry, old, show, mayRestore }) {
   const now = useNow()
-  const [changes, set] = useState([])
+  const [changes, receiver] = useNewest([])
   useEffect(() => {
-    ask('folder/versions', { name, file, most: versionsShown }).then(set, sayWrong)
+    ask('folder/versions', { name, file, most: versionsShown }).then(receiver(), sayWrong)
   }, [file, entry.cid])
   const restore = async ({ at }) => {
     await ask('folder/restore', { name: await exactName(name), file, atMs: new Date(at).getTime() })
