@@ -45,7 +45,7 @@ const tested = object({
       channel: word(alertChannels),
       state: word(
         ['sent', 'failed', 'off', 'unavailable'],
-        'off: it is not configured; unavailable: this machine has no desktop, or nobody is at it',
+        'off: it is not configured; unavailable: this machine has no desktop, or no user is logged in to it',
       ),
       why: optional(text('why it failed; never includes the URL')),
     }),
@@ -56,7 +56,7 @@ export type AlertsTested = TypeOf<typeof tested>
 export const alertOperations = {
   dismiss: operation({
     path: 'alerts/dismiss',
-    summary: 'Accept, for all machines, that an off-site copy has ended',
+    summary: 'Dismiss, on all machines, the problem that an off-site copy is no longer kept',
     allows: 'manage',
     positional: positional<[id: string]>({ id: text('the ID of the problem') }),
     result: object({ id: text() }),

@@ -28,7 +28,7 @@ export const installedService = object({
   starts,
   user: optional(text('the user that a system service runs as')),
   ports: optional(record(either([text(), texts]), 'settings that were saved because the default ports are in use')),
-  versionedPath: optional(text('a path in the service that an upgrade may remove; install it again then')),
+  versionedPath: optional(text('a path in the service that an upgrade may remove; if so, reinstall the service')),
 })
 export type InstalledService = TypeOf<typeof installedService>
 

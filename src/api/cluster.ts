@@ -41,7 +41,7 @@ export const member = object({
   role: optional(word(roles, 'absent while the cluster uses no roles, when every member is an admin')),
   liveness: word<Liveness>(['alive', 'suspect', 'dead']),
   presence: optional(word(['always', 'sometimes'], 'absent until it is set on that machine')),
-  lastSeen: optional(text('ISO 8601; the present minute if it is here; absent if it is not known')),
+  lastSeen: optional(text('ISO 8601; the current minute if the member is online; absent if it is not known')),
   zone: text(),
   capacity: count('bytes offered to the cluster'),
   used: nullable(count(), 'bytes stored or reserved; null if not reported'),
@@ -57,15 +57,15 @@ export type MemberInfo = TypeOf<typeof member>
 const broughtAlong = { folders: list(text()), pins: count(), names: count(), keys: count('access keys') }
 const visible = object(
   broughtAlong,
-  'what this machine brings along, which every admin and member of the cluster can read and change',
+  'the existing data of this machine, which every admin and member of the cluster can read and change',
 )
 export type Visible = TypeOf<typeof visible>
 
 const joinPreview = object({
   ...broughtAlong,
-  origin: optional(word(['own', 'outdated', 'other'], "the line's cluster; outdated: its own, with an earlier secret")),
-  storage: optional(flag('the line is for a storage machine, which brings nothing along')),
-  disclosure: optional(text('what third parties learn; present if joining with the line turns the rendezvous on')),
+  origin: optional(word(['own', 'outdated', 'other'], "the invite's cluster; outdated: this machine's cluster, with an earlier secret")),
+  storage: optional(flag('the invite is for a storage machine, which shares none of its own data')),
+  disclosure: optional(text('what third parties learn; present if joining with the invite turns the rendezvous on')),
 })
 export type JoinPreview = TypeOf<typeof joinPreview>
 
@@ -73,8 +73,8 @@ export const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
   zone: optional(text('the zone that this machine has taken from the invite')),
-  rendezvous: optional(text('the setting of that name, if this machine has taken it from the invite')),
-  keptRole: optional(text('the role that this member has kept, if the invite is for another')),
+  rendezvous: optional(text('the `rendezvous` setting, if this machine has taken it from the invite')),
+  keptRole: optional(text('the role that this member has kept, if the invite is for a different role')),
   visible: optional(visible),
   members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
   renamed: optional(
@@ -101,7 +101,7 @@ const rotated = object({
       'the private folders that the excluded machines could read',
     ),
   ),
-  kits: optional(list(text(), 'the IDs of their kits, which get no new keys until a reader confirms them')),
+  kits: optional(list(text(), 'the IDs of the recovery kits of the excluded machines, which get no new keys until a reader confirms them')),
 })
 export type Rotated = TypeOf<typeof rotated>
 
@@ -121,7 +121,7 @@ const invited = object({
       'present if no member can be reached from elsewhere: what third parties learn with `rendezvous` set to `public`',
     ),
   ),
-  role: optional(word(roles, 'present if the line is a ticket, which this machine redeems')),
+  role: optional(word(roles, 'present if the invite is a ticket, which works only while this machine is reachable')),
   zone: optional(text('the zone that the invited machine takes')),
   grants: optional(list(text(), 'with the option `folders`: the names of the private folders that it grants')),
   expires: optional(text('with the option `folders`: ISO 8601')),
@@ -129,11 +129,11 @@ const invited = object({
   folders: optional(
     list(
       object({ name: text(), private: flag(), why: optional(text('why making it private failed')) }),
-      'for a friend: the folders that were plain; only those that are private now go there',
+      'for a friend: the folders that were plain; only those that are private now are copied to the friend',
     ),
   ),
   withoutRendezvous: optional(
-    list(text<PeerId>(), 'for a friend: members that lack the rendezvous which this one uses'),
+    list(text<PeerId>(), 'for a friend: members that lack the rendezvous that this machine uses'),
   ),
 })
 export type Invited = TypeOf<typeof invited>
@@ -196,8 +196,8 @@ export const clusterOperations = {
     summary: 'Remove a permanently lost member, or stop dialing a hub',
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
-    options: { acceptLoss: optional(flag('also if it is the only reader of a private folder')) },
-    result: object({ peerId: text<PeerId>(), hub: optional(flag('it is a hub and no member')) }),
+    options: { acceptLoss: optional(flag('even if the member is the only reader of a private folder')) },
+    result: object({ peerId: text<PeerId>(), hub: optional(flag('the peer is a hub, not a member')) }),
   }),
   recover: operation({
     path: 'recover',
@@ -226,12 +226,12 @@ export const clusterOperations = {
       ),
       once: optional(flag('admit only one machine')),
       zone: optional(
-        text('where the invited machine stands, such as the name of another house; default: it keeps its zone'),
+        text('where the invited machine is located, such as the name of another house; default: it keeps its zone'),
       ),
       folders: optional(
         either(
           [word(['all']), list(text())],
-          'private folders that the one invited machine may read and change; `all`: those that this machine writes now',
+          'private folders that the one invited machine may read and change; `all`: those that this machine can write to now',
         ),
       ),
       friend: optional(text('invite one storage machine, in the zone of this name')),
@@ -241,13 +241,13 @@ export const clusterOperations = {
           'with `friend`: make all plain folders private, or these; this cannot be undone',
         ),
       ),
-      rendezvous: optional(text("with `friend`: change this machine's setting of that name first")),
+      rendezvous: optional(text("with `friend`: change this machine's `rendezvous` setting first")),
     },
     result: invited,
   }),
   friendPreview: operation({
     path: 'invite/preview',
-    summary: "List what a copy at a friend's house would need, and what that would end or disclose",
+    summary: "Preview a copy at a friend's house: the folders to make private, the keys and links affected, and what third parties would learn",
     allows: 'manage',
     result: friendPreview,
   }),
@@ -270,7 +270,7 @@ export const clusterOperations = {
   }),
   joinPreview: operation({
     path: 'join/preview',
-    summary: 'List what of this machine would become visible by joining another cluster',
+    summary: 'List the data on this machine that another cluster could see after joining',
     allows: 'manage',
     options: { line: optional(text('an invite, to see whether it turns the rendezvous on')) },
     result: joinPreview,

@@ -20,10 +20,10 @@ export const ui = operation({
   summary: "Create a single-use login link for this peer's web page, or one that pairs a device",
   allows: 'manage',
   options: {
-    pair: optional(flag('pair a device on the home network; the other options and result fields apply only to this')),
+    pair: optional(flag('pair a device on the local network; the other options and result fields apply only to this')),
     name: optional(text('name of its access key; default: `phone`, with a number if that is taken')),
     folders: optional(list(text(), 'default: the folders that exist now and are not private')),
-    readOnly: optional(flag('it cannot change anything')),
+    readOnly: optional(flag('the device cannot change anything')),
     validMs: optional(quantity('duration', 'how long the code works, milliseconds; default: 10 minutes')),
   },
   result: object({

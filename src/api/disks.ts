@@ -11,7 +11,7 @@ const fields = {
   why: optional(text('why it is not ok')),
   home: flag('it is the home directory, which is always listed'),
   inUse: flag(
-    'new blocks go to it while it is ok; false for the home once another disk is added, unless it is added too',
+    'new blocks go to it while it is ok; false for the home directory once another disk is added, unless it is added too',
   ),
   removing: flag('its blocks are being moved to the other disks'),
   size: nullable(count('bytes'), 'the limit that was set for it'),
@@ -35,13 +35,13 @@ export const diskOperations = {
     path: 'disk/add',
     summary: 'Store blocks on a disk; for a known disk, change its limit or its path, or cancel its removal',
     allows: 'manage',
-    positional: positional<[path: string]>({ path: path('an existing directory on the disk, or the home') }),
+    positional: positional<[path: string]>({ path: path('an existing directory on the disk, or the home directory of the peer') }),
     options: { size: optional(quantity('size', 'the most bytes to store there, at least 1 MB; 0 is no limit')) },
-    result: object({ ...fields, known: flag('it had been added before') }),
+    result: object({ ...fields, known: flag('the disk had already been added') }),
   }),
   list: operation({
     path: 'disk/ls',
-    summary: 'List the home and the added disks, with their states and their space',
+    summary: 'List the home directory of the peer and the added disks, with their states and their space',
     allows: 'read',
     gives: 'many',
     result: disk,
@@ -51,8 +51,8 @@ export const diskOperations = {
     summary:
       'Move the blocks of a disk to the others, and stop using it; a running peer continues if the call is cancelled',
     allows: 'manage',
-    positional: positional<[path: string]>({ path: path('the path of a disk, or the home') }),
-    options: { lost: optional(flag('give up its blocks if it is missing or has failed')) },
+    positional: positional<[path: string]>({ path: path('the path of a disk, or the home directory of the peer') }),
+    options: { lost: optional(flag('if the disk is missing or has failed, remove it and treat its blocks as lost')) },
     result: removed,
   }),
 }

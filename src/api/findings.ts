@@ -29,13 +29,13 @@ export const finding = object({
   cause: text('why; docs/reference/monitoring.md lists the causes, and later releases may add some'),
   level: word(
     ['unsafe', 'unchecked', 'unknown', 'pending', 'note'],
-    'unsafe and unchecked need action; unknown and pending end by themselves; a note is an exception to "safe"',
+    'unsafe and unchecked need action; unknown and pending resolve without action; a note is an exception to "safe"',
   ),
   subject: word(
     ['files', 'changes', 'versions', 'pins', 'locks', 'key'],
-    'what would not come back; changes are not shared yet',
+    'what could not be recovered; `changes` are edits that are not shared yet',
   ),
-  loss: word(['none', 'machine', 'zone'], 'after which loss; none if it is unavailable already'),
+  loss: word(['none', 'machine', 'zone'], 'the loss that would make the data unrecoverable; `none` if the data is already unavailable'),
   folder: optional(text()),
   message: text(),
   remedy: optional(remedy),

@@ -33,25 +33,25 @@ const ofMachine = positional<[name: string, machine: string]>({
   ...byName.fields,
   machine: text('machine name, peer ID or a suffix of the peer ID'),
 })
-const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('false if it was so already'), readers })
+const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('false if nothing needed to change'), readers })
 
 export const recoveredFields = {
   name: text(),
   path: text(),
-  files: count('those that are in the directory'),
+  files: count('number of files in the directory'),
   size: count('bytes'),
   leftOut: optional(leftOutFiles),
   changed: optional(text('ISO 8601: the last change in what was recovered')),
   unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
-  lostFiles: count('files that the holder could not give completely'),
-  lostPaths: optional(list(text(), 'the first of the files that did not come back at all')),
+  lostFiles: count('files that the holder could not supply completely'),
+  lostPaths: optional(list(text(), 'the first of the files that were not recovered in any version')),
   earlier: optional(
     object(
       { files: count(), paths: list(text(), 'at most 10,000') },
-      'of the lost files, those that came back in an earlier version',
+      'of the lost files, those that were recovered in an earlier version',
     ),
   ),
-  lostVersions: count('earlier versions that it could not give completely'),
+  lostVersions: count('earlier versions that the holder could not supply completely'),
   altered: count('blocks that arrived altered and were dropped'),
 }
 export type RecoveredFolder = ObjectOf<typeof recoveredFields>
@@ -59,8 +59,8 @@ export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 const hidden = object({
   id: text(),
   name: optional(text('known if the folder was plain before, or if this machine has had its key')),
-  granted: flag('this machine has been granted it, but its keys or its record have not arrived'),
-  writers: list(text(), 'names of the machines that can grant it'),
+  granted: flag('this machine has been granted access, but the keys or the record of the folder have not arrived'),
+  writers: list(text(), 'names of the machines that can grant access'),
 })
 export type HiddenFolder = TypeOf<typeof hidden>
 
@@ -69,7 +69,7 @@ export const accessOperations = {
     path: 'folder/hidden',
     summary: 'List the private folders that this machine cannot read',
     allows: 'read',
-    options: { name: optional(text('only those that may have this name; the members are asked for news first')) },
+    options: { name: optional(text('only those that may have this name; the members are asked for updates first')) },
     gives: 'many',
     result: hidden,
   }),
@@ -78,12 +78,12 @@ export const accessOperations = {
     summary: 'Let a machine read a private folder with all its versions, and write to it',
     allows: 'manage',
     positional: ofMachine,
-    options: { readOnly: optional(flag('its changes are not accepted')) },
+    options: { readOnly: optional(flag('let the machine read the folder but not change it')) },
     result: changed,
   }),
   revoke: operation({
     path: 'folder/revoke',
-    summary: 'End the access of a machine to a private folder; it cannot read what is written afterwards',
+    summary: 'Revoke the access of a machine to a private folder; it cannot read what is written afterwards',
     allows: 'manage',
     positional: ofMachine,
     result: changed,
@@ -93,12 +93,12 @@ export const accessOperations = {
     summary: "Get this machine's recovery key for a private folder",
     allows: 'manage',
     positional: byName,
-    result: object({ name: text(), key: text('whoever has it and reaches a holder can read the folder') }),
+    result: object({ name: text(), key: text('anyone who has this key and can reach a holder can read the folder') }),
   }),
   recover: operation({
     path: 'folder/recover',
     summary:
-      'Bring a private folder and its versions back from a holder, as a new private folder of this cluster; fails with RECOVERY_INCOMPLETE if only an older state came back',
+      'Recover a private folder and its versions from a holder, as a new private folder of this cluster; fails with RECOVERY_INCOMPLETE if only an older state was recovered',
     allows: 'manage',
     positional: positional<[key: string, path: string]>({
       key: text('the output of `potluck folder key`'),
@@ -108,7 +108,7 @@ export const accessOperations = {
       from: text('host, host:port or multiaddr of a machine that holds the folder'),
       name: optional(text('default: the name that the folder had')),
       atMs: optional(
-        quantity('past', 'take the locked state that the holder had at this time, in milliseconds since 1970'),
+        quantity('past', 'restore the locked state that the holder had at this time, in milliseconds since 1970'),
       ),
     },
     result: object({ ...recoveredFields, key: text('the recovery key of the new folder') }),

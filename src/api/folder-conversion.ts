@@ -4,15 +4,15 @@ import type { PeerId } from '../core/peer.ts'
 import { flag, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
 export const conversionOptions = {
-  private: optional(flag('make it private on all machines, with its versions; this cannot be undone')),
-  yes: optional(flag('with `private`: go on although keys or links are affected')),
-  dryRun: optional(flag('with `private`: only report who would read it and what would be affected')),
+  private: optional(flag('make the folder private on all machines, with its versions; this cannot be undone')),
+  yes: optional(flag('with `private`: continue even if keys or links are affected')),
+  dryRun: optional(flag('with `private`: only report which machines could read the folder and what would be affected')),
 }
 
 const affected = object({
   kind: word(
     ['key', 'device', 'upload link', 'link'],
-    'a link goes on showing the plaintext; the others stop working for the folder',
+    'a link continues to show the plaintext; the others stop working for the folder',
   ),
   name: text('of a key or device; the REF of a link'),
   peerId: optional(text<PeerId>('the machine that serves a link')),
@@ -23,8 +23,8 @@ export const converted = object({
   changed: flag('false if it was private already, or in a dry run'),
   readers: list(text<PeerId>(), 'the machines that read it; they have seen it unencrypted'),
   affected: list(affected),
-  unasked: list(text<PeerId>(), 'machines that are away, whose links are not known'),
-  locked: optional(flag('the folder has locks: holders keep its unencrypted copies until they end')),
+  unasked: list(text<PeerId>(), 'machines that are offline, whose links are not known'),
+  locked: optional(flag('the folder has locks: holders keep its unencrypted copies until the locks expire')),
 })
 export type Converted = TypeOf<typeof converted>
 
@@ -34,7 +34,7 @@ export const converting = object(
       ['access', 'move', 'copies', 'lost', 'machines'],
       '`access`, `move`: this machine does not use the private folder yet. Otherwise only unencrypted copies are left to delete',
     ),
-    peers: optional(list(text<PeerId>(), 'the machines that are waited for')),
+    peers: optional(list(text<PeerId>(), 'the machines being waited for')),
     why: optional(text('an error message')),
   },
   'the folder is being made private',

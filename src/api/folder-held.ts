@@ -33,7 +33,7 @@ export const relocated = object(
     path: text('the new directory'),
     from: text('the previous one'),
     moved: flag('false if the folder was looked for at the new path instead'),
-    left: optional(flag('true if something is still in the previous directory')),
+    left: optional(flag('true if entries remain in the previous directory')),
     ...existingFiles,
   },
   'if `path` was given',

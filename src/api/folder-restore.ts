@@ -24,9 +24,9 @@ const restored = object({
   name: text(),
   path: text('location of the restored content; a REF if the folder has no directory here'),
   files: count('number of files restored or removed, without those in `leftOut`'),
-  note: optional(text('why it is not on this disk yet')),
+  note: optional(text('why the restored content is not on this disk yet')),
   leftOut: optional(leftOutFiles),
-  lockedAt: optional(text('ISO 8601: it comes from a locked state or snapshot of this time that this machine keeps')),
+  lockedAt: optional(text('ISO 8601: the time of the locked state or snapshot on this machine that was restored')),
   changes: optional(
     list(object({ path: text(), change: word(['added', 'changed', 'deleted']) }), 'of a dry run; at most 10,000'),
   ),
@@ -36,11 +36,11 @@ const restored = object({
   kept: optional(
     object(
       { files: count(), paths: list(text(), 'at most 10,000') },
-      'with `affectedOnly`: damaged files that were changed again later, and stay',
+      'with `affectedOnly`: damaged files that were changed again later, and are left unchanged',
     ),
   ),
   unavailable: optional(
-    object({ files: count(), paths: list(text(), 'at most 10,000') }, 'versions that no machine that is here has'),
+    object({ files: count(), paths: list(text(), 'at most 10,000') }, 'versions that no online machine has'),
   ),
 })
 export type RestoredFolder = TypeOf<typeof restored>
@@ -64,11 +64,11 @@ export const restoreOperation = operation({
     ),
     output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
     undo: optional(
-      flag("restore what the file's last change replaced, whatever the clocks said; otherwise use `atMs`"),
+      flag("restore what the file's last change replaced, regardless of timestamps; otherwise use `atMs`"),
     ),
     locked: optional(flag('with `output`: use only what this machine keeps because of locks')),
     dryRun: optional(flag('only report what would change')),
-    skipUnavailable: optional(flag('restore the other files if no machine that is here has some of the versions')),
+    skipUnavailable: optional(flag('restore the other files if some versions are not on any online machine')),
   },
   result: restored,
 })

@@ -18,8 +18,8 @@ const snapshot = object({
   files: count(),
   size: count('bytes of its files; it takes only the space of what differs from the folder'),
   cid: text('CID of its content'),
-  lockedUntil: optional(text('ISO 8601: nobody can remove it before then')),
-  lostFiles: optional(count('its files that cannot be read from any machine that is here')),
+  lockedUntil: optional(text('ISO 8601: the snapshot cannot be removed before then')),
+  lostFiles: optional(count('its files that cannot be read from any online machine')),
   unshared: optional(list(finding, 'when it is taken: the changes on this machine that it could not include')),
   local,
 })
@@ -43,7 +43,7 @@ const lockedFields = {
   until: optional(text('ISO 8601: when this machine frees the last of them, at the earliest')),
   hold: optional(flag('some are under a legal hold, which has no date')),
   capped: optional(flag("this machine's `lock.max` is shorter than a lock, and ends it early")),
-  incomplete: optional(flag('this machine has lost blocks of it, and no member has given them back yet')),
+  incomplete: optional(flag('this machine has lost locked blocks, and has not yet fetched them from another member')),
 }
 export const lockedData = object(lockedFields, 'what this machine keeps of the folder because of locks')
 export type LockedData = TypeOf<typeof lockedData>
@@ -56,7 +56,7 @@ export const lockedFolder = object({
   states: optional(
     list(
       object({
-        label: text('restores it, as that of a snapshot would'),
+        label: text('use it like a snapshot label to restore this state'),
         at: text('ISO 8601: when it arrived here'),
         files: optional(count()),
         size: optional(count()),
@@ -95,13 +95,13 @@ export const snapshotOperations = {
     allows: 'write',
     positional: byLabel,
     options: {
-      lockMs: optional(quantity('future', 'nobody can remove it before this time, in milliseconds since 1970')),
+      lockMs: optional(quantity('future', 'the snapshot cannot be removed before this time, in milliseconds since 1970')),
     },
     result: snapshot,
   }),
   locks: operation({
     path: 'folder/locks',
-    summary: 'List what this machine keeps because of locks, also of folders that have been removed',
+    summary: 'List what this machine keeps because of locks, including data of folders that have been removed',
     allows: 'read',
     positional: positional<[name: string | undefined]>({
       name: optional(text('name or ID of a folder; default: all')),

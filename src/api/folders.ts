@@ -29,7 +29,7 @@ import {
   word,
 } from './schema.ts'
 
-const isPrivate = optional(flag('contents, file names and history leave its readers only encrypted'))
+const isPrivate = optional(flag('contents, file names and history are encrypted before they leave the machines that can read the folder'))
 
 const yes = optional(flag('create it even if a private folder that this machine cannot read may have the same name'))
 const download = optional(
@@ -83,7 +83,7 @@ export type FolderChange = TypeOf<typeof changed>
 const reads = optional(
   word(
     ['strict', 'available'],
-    '`available`: without a majority, S3 reads get the latest state of the machine that answers. A status has it only then, and only for one named folder',
+    '`available`: without a majority, S3 reads get the latest state of the machine that answers. A status includes this field only if it is `available` and a single folder was requested',
   ),
 )
 
@@ -171,7 +171,7 @@ export const folderStatus = object({
         why: text(),
         mend: text(),
       },
-      'the disk of the home has no room for the folder',
+      'the disk with the home directory has no room for the folder',
     ),
   ),
   machines: count('machines that have the folder open in a directory, including this one'),
@@ -383,7 +383,7 @@ export const folderOperations = {
       versions: count('number of versions deleted'),
       snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
       lockedSnapshots: optional(list(text(), 'those of them that a lock prevents from being removed')),
-      locked: optional(flag('the folder has locks: holders keep what it had when they were set, until they end')),
+      locked: optional(flag('the folder has locks: holders keep the locked content until the locks expire')),
       objectVersions: optional(flag('the folder has had S3 versioning, whose versions only S3 deletes')),
     }),
   }),

@@ -9,21 +9,21 @@ import { count, flag, list, object, optional, path, quantity, type TypeOf, text,
 
 const state = word(
   ['active', 'unconfirmed', 'revoked'],
-  'unconfirmed: its maker has lost access, and it gets no new keys for those folders until a reader confirms it',
+  'unconfirmed: the machine that created the kit has lost access to folders, and the kit gets no new keys for those folders until a reader confirms it',
 )
 const fields = {
   id: text(),
   state,
   maker: text<PeerId>(),
-  machine: optional(text("the maker's name")),
-  created: text("ISO 8601, by the maker's clock"),
+  machine: optional(text("name of the machine that created the kit")),
+  created: text("ISO 8601, by the clock of the machine that created the kit"),
   confirmedBy: list(text<PeerId>()),
   folders: list(text(), 'the folders that it gets new keys for, among those that this machine reads'),
 }
 const kit = object(fields)
 export type KitInfo = TypeOf<typeof kit>
 
-const unreached = list(text<PeerId>(), 'members that have not heard of it yet; they do when they connect')
+const unreached = list(text<PeerId>(), 'members that have not received this change yet; they receive it when they connect')
 const created = object({
   ...fields,
   key: text('the secret and the addresses; it is stored nowhere, and cannot be shown again'),
@@ -35,7 +35,7 @@ export type KitCreated = TypeOf<typeof created>
 
 const holder = object({
   address: text(),
-  peerId: optional(text<PeerId>('who answered there')),
+  peerId: optional(text<PeerId>('the peer that answered at this address')),
   why: optional(text('why it could not be used')),
 })
 export type KitHolder = TypeOf<typeof holder>
@@ -44,14 +44,14 @@ const visited = {
   id: text(),
   others: count('private folders of the cluster that the kit is not meant to open'),
   holders: list(holder),
-  trash: optional(list(text(), 'removed folders that a restore with `trash` may still bring back')),
+  trash: optional(list(text(), 'removed folders that a restore with `trash` may still recover')),
 }
 const checked = object({
   ...visited,
   state,
-  folders: list(object({ name: text(), holders: list(text<PeerId>(), 'those that have all of it by themselves') })),
-  unshared: optional(list(finding, 'changes on this machine that are in no folder yet, and so in no restore')),
-  without: optional(list(text<PeerId>(), 'the machines that the drill took for lost')),
+  folders: list(object({ name: text(), holders: list(text<PeerId>(), 'the machines that each have a complete copy') })),
+  unshared: optional(list(finding, 'changes on this machine that are not shared yet, so a restore would not include them')),
+  without: optional(list(text<PeerId>(), 'the machines that the check treated as lost')),
   uncovered: list(
     object({ name: text(), private: flag() }),
     'folders that this machine knows and the kit does not open',
@@ -65,7 +65,7 @@ export type KitRestored = TypeOf<typeof restored>
 const key = text('the key that `potluck kit create` printed')
 const from = optional(text('host, host:port or multiaddr of a holder, asked besides those in the key'))
 const byId = positional<[id: string]>({ id: text('the ID of a kit') })
-const changed = object({ ...fields, changed: flag('false if it was so already'), unreached })
+const changed = object({ ...fields, changed: flag('false if nothing needed to change'), unreached })
 
 export const kitOperations = {
   create: operation({
@@ -92,14 +92,14 @@ export const kitOperations = {
   }),
   confirm: operation({
     path: 'kit/confirm',
-    summary: 'Give a kit whose maker has lost access the keys of all private folders that this machine reads',
+    summary: 'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read',
     allows: 'manage',
     positional: byId,
     result: changed,
   }),
   revoke: operation({
     path: 'kit/revoke',
-    summary: 'End a kit: holders refuse it, and it gets no new keys',
+    summary: 'Revoke a recovery kit: holders refuse it, and it gets no new keys',
     allows: 'manage',
     positional: byId,
     result: changed,
@@ -107,17 +107,17 @@ export const kitOperations = {
   restore: operation({
     path: 'kit/restore',
     summary:
-      'Bring back every folder of a kit as a new private folder; keeps what it got and fails with RECOVERY_INCOMPLETE if anything is missing',
+      'Restore every folder of a recovery kit as a new private folder; if anything is missing, keeps the restored files and fails with RECOVERY_INCOMPLETE',
     allows: 'manage',
     positional: positional<[key: string, path: string]>({
       key,
-      path: path('each folder gets a directory with its name in this one; existing files are merged in'),
+      path: path('destination directory, with one subdirectory for each folder; existing files are merged in'),
     }),
     options: {
       from,
       trash: optional(flag('also restore the folders that are in the trash')),
       atMs: optional(
-        quantity('past', 'take the locked state that the holder had at this time, in milliseconds since 1970'),
+        quantity('past', 'restore the locked state that the holder had at this time, in milliseconds since 1970'),
       ),
     },
     result: restored,

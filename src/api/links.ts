@@ -20,10 +20,10 @@ const link = object({
   upload: optional(
     object(
       {
-        maxSize: count('bytes that it takes in all'),
+        maxSize: count('total bytes that the link accepts'),
         size: count('bytes received'),
         files: count('files received'),
-        closed: optional(flag('its folder has been removed or made private, so it takes no files')),
+        closed: optional(flag('its folder has been removed or made private, so it accepts no files')),
       },
       'present if the link receives files',
     ),
@@ -46,7 +46,7 @@ export const linkOperations = {
       name: optional(text('title shown to visitors; default: the last segment of the REF')),
       asItIsNow: optional(flag('link to a snapshot instead of following changes to the name or folder')),
       upload: optional(flag('receive files into this directory of a shared folder, and show nothing')),
-      maxSize: optional(quantity('size', 'with `upload`: bytes that the link takes in all; default: 1 GB')),
+      maxSize: optional(quantity('size', 'with `upload`: total bytes that the link accepts; default: 1 GB')),
     },
     result: link,
   }),

@@ -3,7 +3,7 @@ import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, path, type TypeOf, text, word } from './schema.ts'
 
 export const mount = object({
-  name: text('of the folder'),
+  name: text('name of the folder'),
   path: text(),
   readOnly: flag(),
   state: word(
@@ -13,7 +13,7 @@ export const mount = object({
   why: optional(text('why it has failed or stopped')),
   staged: nullable(count(), 'changed paths that are not in the folder yet and have no copies; null if unknown'),
   open: count('of those, files that a program has not closed yet'),
-  stagedWhy: optional(text('why they cannot be shared')),
+  stagedWhy: optional(text('why the staged changes cannot be shared')),
   localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
   stranded: optional(
     list(text(), 'the first of those that no rule excludes: fragments, and files under a read-only mount'),
@@ -22,12 +22,12 @@ export const mount = object({
 export type MountInfo = TypeOf<typeof mount>
 
 const removed = object({
-  name: text('of the folder'),
+  name: text('name of the folder'),
   path: text(),
   staged: nullable(count(), 'changed paths that a running peer shares later; null if unknown'),
-  stagedWhy: optional(text('why they cannot be shared')),
+  stagedWhy: optional(text('why the staged changes cannot be shared')),
   localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
-  keptIn: optional(text('the folder cannot take them; they are in `files` and `incomplete` in this directory')),
+  keptIn: optional(text('if the changes cannot be added to the folder: the directory that keeps them, in `files` and `incomplete`')),
 })
 export type RemovedMount = TypeOf<typeof removed>
 
@@ -56,7 +56,7 @@ export const mountOperations = {
     allows: 'manage',
     positional: positional<[path: string]>({ path: path('the directory of a mount') }),
     options: {
-      force: optional(flag('even if programs use it, or it has changes for a folder that is gone or revoked')),
+      force: optional(flag('unmount even if programs are using the mount, or it has changes for a folder that is gone or revoked')),
     },
     result: removed,
   }),

@@ -55,7 +55,7 @@ const replicas = object({
 const waiting = object(
   {
     pins: count(),
-    isPartial: optional(flag('so many members are away that some pins cannot be checked')),
+    isPartial: optional(flag('so many members are offline that some pins cannot be checked')),
     reasons: list(
       object({
         why: text(),
@@ -84,7 +84,7 @@ const checked = object({
   message: text('result of the check'),
   mend: optional(text('suggested fix, if the check failed')),
   copying: optional(flag('the check will pass once replication in progress completes')),
-  unknown: optional(flag('the evidence is incomplete, so nothing is claimed')),
+  unknown: optional(flag('the evidence is incomplete, so the result is unknown')),
 })
 export type CheckResult = TypeOf<typeof checked>
 
@@ -103,7 +103,7 @@ export const peerStatus = object({
   peerId: optional(text<PeerId>('this and the following fields are present only for a running peer')),
   name: optional(text('machine name')),
   safety: optional(checked),
-  findings: optional(list(finding, 'what `safety` is made from, the most urgent first')),
+  findings: optional(list(finding, 'the findings that determine `safety`, the most urgent first')),
   offSite: optional(offSite),
   mounts: optional(list(mount, 'on this machine')),
   locked: optional(list(lockedFolder, 'what this machine keeps because of locks')),
@@ -140,7 +140,7 @@ export const peerStatus = object({
   lost: optional(
     list(
       object({ name: text('a folder, or the label or CID of a pin'), ...lostFields }),
-      'content with files that cannot be had',
+      'content with files that are unavailable',
     ),
   ),
   bytesSent: optional(count()),

@@ -16,14 +16,14 @@ export type PlaceInfo = TypeOf<typeof place>
 
 export const cause = word(
   ['members', 'away', 'room', 'failing'],
-  'the kind of `why`. members: every member that can hold it does; away: members are away; room: members are full; failing: a holder cannot fetch or prove it',
+  'the kind of `why`. members: every member that can hold it does; away: members are offline; room: members are full; failing: a holder cannot fetch its copy, or the copy fails verification',
 )
 
 export const lostFields = {
-  files: count('current files that cannot be read completely from any machine that is here'),
-  versions: count('earlier versions of which the same is true'),
+  files: count('current files that cannot be read completely from any online machine'),
+  versions: count('earlier versions that cannot be read completely from any online machine'),
   paths: list(text(), 'the first of these files'),
-  away: list(text<PeerId>(), 'machines that are away and may still have them'),
+  away: list(text<PeerId>(), 'machines that are offline and may still have them'),
   earlier: optional(
     list(
       object({ path: text(), at: text('ISO 8601; a time at which the file had that version') }),
@@ -39,19 +39,19 @@ export type Tolerance = TypeOf<typeof tolerance>
 const tolerates = optional(
   object(
     { now: tolerance, withAway: tolerance },
-    'how many machines, disks or zones may be lost together, by the copies that are here and counting those that are away; absent unless every block has a proven copy here',
+    'how many machines, disks or zones may be lost together, counting only online copies (`now`) or offline ones too (`withAway`); absent unless every block has a verified copy online',
   ),
 )
 
 export const replication = object({
   state: word(
     ['safe', 'copying', 'waiting', 'unavailable', 'unknown'],
-    'safe: every block has all the copies that the cluster can make; copying: more are being made; waiting: blocked, see `why`; unavailable: no machine that is here has some blocks, see `lost`; unknown: the members that track the copies do not answer',
+    'safe: every block has all the copies that the cluster can make; copying: more are being made; waiting: blocked, see `why`; unavailable: some blocks are not on any online machine, see `lost`; unknown: the members that track the copies do not answer',
   ),
   wanted: count('requested copies'),
-  copies: count('proven copies of the least-replicated block, on machines that are here'),
-  copiesWithAway: count('the same, counting machines that proved their copy before they went away'),
-  holders: list(text<PeerId>(), 'machines that are here and have proven every block'),
+  copies: count('verified copies of the least-replicated block, on online machines'),
+  copiesWithAway: count('the same, counting machines whose copy was verified before they went offline'),
+  holders: list(text<PeerId>(), 'online machines with a verified copy of every block'),
   tolerates,
   groups: count('number of block groups'),
   why: optional(text()),

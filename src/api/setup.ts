@@ -12,12 +12,12 @@ const change = object({
 export type SetupChange = TypeOf<typeof change>
 
 const result = object({
-  home: text('the home that was set up'),
-  second: flag("it is a second home, for another household's copies; the first is unchanged"),
+  home: text('the home directory that was set up'),
+  second: flag("this is a second home directory, for another household's copies; the first is unchanged"),
   changed: list(change),
   joined: optional(joined),
   unconfirmed: optional(
-    flag('the invite is from its cluster and was not used, and no member has confirmed that it still belongs'),
+    flag('the invite is from the current cluster and was not used, and no member has confirmed that this machine is still a member'),
   ),
   service: optional(installedService),
 })
@@ -28,16 +28,16 @@ export const setup = operation({
   summary: 'Set this machine up; it changes only what differs, deletes nothing and never leaves a cluster',
   allows: 'manage',
   options: {
-    invite: optional(text('a machine that is in use gets a second home for a storage ticket')),
+    invite: optional(text('the invite to join with; with a storage invite, a machine that is already in use gets a second home directory')),
     name: optional(text('name of this machine')),
     presence: optional(word(['always', 'sometimes'])),
     share: optional(
-      list(path(), "directories to share; an empty or missing one receives the cluster's folder of its name"),
+      list(path(), "directories to share; an empty or missing one receives the cluster's folder of the same name"),
     ),
     disk: optional(either([path()], 'an existing directory on the disk that stores the copies')),
     alerts: optional(text('URL that gets alerts, or `off`')),
     service: optional(
-      flag("install the service where there is a service manager (default); a second home's is also started"),
+      flag("install the service where there is a service manager (default); the service of a second home directory is also started"),
     ),
   },
   result,
