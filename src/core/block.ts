@@ -94,7 +94,7 @@ export class Block {
         'BLOCK_TOO_LARGE',
         `block ${cid} has ${bytes.byteLength} bytes; the limit is ${limits.blockBytesMax}`,
       )
-    if (!matches(cid, bytes)) throw new CoreError('MISMATCH', `these bytes are not block ${cid}`)
+    if (!matches(cid, bytes)) throw new CoreError('MISMATCH', `the data does not match the hash of block ${cid}`)
     return new Block(cid, bytes, memory)
   }
 
@@ -152,7 +152,7 @@ export function matches(cid: CID, bytes: Uint8Array): boolean {
 export function requireKnownHash(cid: CID): void {
   const { code, digest } = cid.multihash
   if (code === identityCode && digest.byteLength > limits.identityBytesMax)
-    throw new CoreError('HASH_UNSUPPORTED', `${cid} carries more than ${limits.identityBytesMax} bytes in itself`)
+    throw new CoreError('HASH_UNSUPPORTED', `${cid} has more than ${limits.identityBytesMax} bytes of inline data`)
   if (code === identityCode || hashNames.has(code)) return
   if (!blakeNames.has(code))
     throw new CoreError(

@@ -84,7 +84,7 @@ export async function verifyIpnsRecord(
     ? isSignedWith(pubKey ?? new Uint8Array(), publisher, signed, signatureV2)
     : signer.verify(publisher, signed, signatureV2)
   if (!isSigned) throw invalid('it was not signed by the key that it is named after')
-  if (!isUnsigned(sequence) || !isUnsigned(ttl)) throw invalid('what it signs lacks a field')
+  if (!isUnsigned(sequence) || !isUnsigned(ttl)) throw invalid('its signed data lacks a field')
   const record = {
     value,
     sequence,
@@ -128,7 +128,7 @@ function isUnsigned(value: unknown): value is bigint {
 function timeOf(text: string): bigint {
   const match = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(text)
   const wholeMs = match ? Date.parse(`${match[1]}${match[3]}`) : Number.NaN
-  if (Number.isNaN(wholeMs)) throw invalid('the end of its life is not a time')
+  if (Number.isNaN(wholeMs)) throw invalid('its expiry time is invalid')
   return BigInt(wholeMs) * nsPerMs + BigInt((match?.[2] ?? '').padEnd(9, '0'))
 }
 
@@ -138,5 +138,5 @@ export function descending(a: bigint, b: bigint): number {
 }
 
 function invalid(why: string, cause?: unknown): CoreError {
-  return new CoreError('IPNS_INVALID', `this is not a good IPNS record: ${why}`, { cause })
+  return new CoreError('IPNS_INVALID', `this is not a valid IPNS record: ${why}`, { cause })
 }

@@ -25,7 +25,7 @@ export function parseRef(text: string): Ref {
 export function pathOf(names: string[], whole: string): string[] {
   const path = names.filter((name) => name !== '')
   if (path.some((name) => name === '.' || name === '..'))
-    throw new CoreError('REF_INVALID', `'${whole}' has '.' or '..' in its path; name the entries themselves`)
+    throw new CoreError('REF_INVALID', `'${whole}' has '.' or '..' in its path; write the path without them`)
   if (path.length > limits.pathDepthMax)
     throw new CoreError('REF_INVALID', `'${whole.slice(0, 60)}…' has more than ${limits.pathDepthMax} levels`)
   return path

@@ -49,7 +49,7 @@ const table = {
   acceptLoss: { least: 'admin', text: 'accept a loss', operation: 'recover', option: 'acceptLoss' },
   createAdminKey: { least: 'admin', text: 'create an admin key' },
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
-  keepOthersKey: { least: 'admin', text: 'keep a key that has ended', operation: 'keys.keep' },
+  keepOthersKey: { least: 'admin', text: 'reactivate an access key', operation: 'keys.keep' },
   dismissProblem: { least: 'admin', text: 'dismiss a problem', operation: 'alerts.dismiss' },
   removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },
@@ -60,8 +60,8 @@ const table = {
   lowerSchedule: { least: 'admin', text: 'lower the number of scheduled snapshots' },
   skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
   manageOrphans: { least: 'admin', text: 'list, restore or release orphans', operation: 'pinOrphans' },
-  readCustody: { least: 'admin', text: 'ask what a holder has in custody' },
-  releaseCustody: { least: 'admin', text: 'release what holders have in custody', writes: /^release\// },
+  readCustody: { least: 'admin', text: 'list the removed content that a machine still keeps' },
+  releaseCustody: { least: 'admin', text: 'release the removed content that machines still keep', writes: /^release\// },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },
 } satisfies Record<string, Permission>
 export type Action = keyof typeof table
@@ -80,7 +80,7 @@ export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, actio
   if (may(rights, peer, action)) return
   const [role, { least, text }] = [rights.roleOf(peer), permissions[action]]
   const who = least === 'admin' ? 'an admin' : 'an admin or a member'
-  const has = role ? `has the role ${role}` : 'is not admitted'
+  const has = role ? `has the role ${role}` : 'is not admitted to the cluster'
   throw new CoreError(
     'ROLE_REFUSED',
     `only ${who} can ${text}, and this machine ${has}; 'potluck members' shows the admins`,

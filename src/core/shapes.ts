@@ -247,12 +247,12 @@ export function message<T>(
       return bytes
     },
     decode(bytes) {
-      if (bytes.byteLength > bytesMax) throw refuse(`${bytes.byteLength} bytes, which is too much`)
+      if (bytes.byteLength > bytesMax) throw refuse(`${bytes.byteLength} bytes, which is over the size limit`)
       let packed: unknown
       try {
         packed = decodeCbor(bytes)
       } catch {
-        throw refuse('what is no DAG-CBOR')
+        throw refuse('data that is not DAG-CBOR')
       }
       return shape.read(packed, refuse)
     },

@@ -99,5 +99,5 @@ class StreamCalls implements Calls {
 }
 
 function stopped(): CoreError {
-  return new CoreError('STREAM_BROKEN', 'this peer stops')
+  return new CoreError('STREAM_BROKEN', 'this peer is stopping')
 }

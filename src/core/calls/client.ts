@@ -110,7 +110,7 @@ export class CallClient {
       cutter.push(pieces)
       for (let frame = cutter.next(); frame; frame = cutter.next()) {
         const { id, kind, payload } = frame
-        if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that nobody asked for')
+        if (id >= this.#nextId || kind === frameKinds.request) throw garbled('an answer that matches no request')
         // The call may have timed out or been cancelled.
         const call = this.#calls.get(id)
         if (!call) continue
@@ -188,13 +188,13 @@ export class CallClient {
   }
 
   #stalled(): CoreError {
-    return new CoreError('STREAM_BROKEN', `${this.#peer} has not said anything for ${formatTime(times.stallMs)}`, {
+    return new CoreError('STREAM_BROKEN', `${this.#peer} has sent nothing for ${formatTime(times.stallMs)}`, {
       retryable: true,
     })
   }
 
   #full(): CoreError {
-    return new CoreError('CALLS_FULL', `${limits.callsWaitingMax} requests to ${this.#peer} wait already; try again`, {
+    return new CoreError('CALLS_FULL', `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`, {
       retryable: true,
     })
   }

@@ -99,7 +99,7 @@ export class CallServer {
 }
 
 function tooMany(): CoreError {
-  return new CoreError('CALLS_FULL', `${limits.callsInFlightMax} requests of this peer are being answered already`, {
+  return new CoreError('CALLS_FULL', `${limits.callsInFlightMax} requests from this peer are already in progress`, {
     retryable: true,
   })
 }
