@@ -30,7 +30,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
   const { directory, runs, sizeBytes, files, signal, say } = options
   const command = await findProgram('syncthing')
   const hasSyncthing = command !== undefined
-  if (!hasSyncthing) say('Syncthing is not installed: there is nothing beside it')
+  if (!hasSyncthing) say('Syncthing is not installed, so only potluck is measured')
   const other = hasSyncthing ? await syncthingName(command) : ''
   const comparedFigure = (what: string, unit: Figure['unit']): Figure =>
     hasSyncthing ? figureBeside(what, unit, other) : figure(what, unit)

@@ -35,7 +35,7 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
   const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
   for (let run = 0; run < runs; run++) {
-    say(`a line with a delay: run ${run + 1} of ${runs}`)
+    say(`a link with latency: run ${run + 1} of ${runs}`)
     const length = { roundTripMs: 0, bytesPerSecond }
     using machines = new SlowLinkPeers(join(directory, `run-${run}`), length, signal)
     await machines.serve([large, flat, deep])

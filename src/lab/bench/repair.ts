@@ -81,7 +81,7 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   before.delete('c')
   const killedMs = systemClock.monotonicMs()
   cluster.kill('c')
-  const startedMs = await cluster.until('the first pin is given to another', (counters) =>
+  const startedMs = await cluster.until('the first pin is assigned to another member', (counters) =>
     [...counters].some(([name, { pins }]) => pins > before.get(name)!.pins),
   )
   const endedMs = await cluster.until('every pin is held again', (counters) => isReplicated(counters, pins))
@@ -124,12 +124,12 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   requireHolder(before, 'e')
   cluster.kill('e')
   await cluster.until(
-    'the first pin is given to another',
+    'the first pin is assigned to another member',
     (counters) => counters.get('d')!.pins > before.get('d')!.pins,
   )
   const duringRepair = await readAll()
   if (isReplicated(await cluster.look(), options.pins))
-    throw new Error('the repair was over before all was read: give more bytes to pin, or a smaller budget')
+    throw new Error('the repair finished before the reads did; pin more data, or use a smaller repair budget')
   for (const [name, figure, loss] of [
     ['b', figures.serving, figures.servingLoss],
     ['d', figures.repairing, figures.repairingLoss],
@@ -142,7 +142,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
 
 function requireHolder(counters: ReadonlyMap<Name, ReplicaCounters>, name: Name): ReplicaCounters {
   const look = counters.get(name)!
-  if (look.pins === 0) throw new Error('the member to be killed holds nothing: give more pins')
+  if (look.pins === 0) throw new Error('the member to be killed holds nothing; use more pins')
   return look
 }
 
@@ -198,13 +198,13 @@ class RepairCluster implements Disposable {
   }
 
   async start({ pins, pinnedBytes, say }: RepairOptions): Promise<void> {
-    say('five members start')
+    say('starting five members')
     for (const name of names) this.#roles.set(name, new Role('repair-role', this.#signal))
     const [first, ...others] = names as [Name, ...Name[]]
     const line = await this.#open(first, 0)
     await Promise.all(others.map((name) => this.#open(name, 0, { line })))
     await this.#gather()
-    say(`they get ${pins} pins of ${formatSize(pinnedBytes)}`)
+    say(`adding ${pins} pins of ${formatSize(pinnedBytes)}`)
     using giver: MemberRole = new Role('repair-role', this.#signal)
     const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0, graceMs: this.#graceMs }
     await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line, ...common })

@@ -128,7 +128,7 @@ export class SwarmPeers implements AsyncDisposable {
     const host = this.#hosts.get(peer)
     let result: Pick<AskOutcome, 'ok' | 'why' | 'found'>
     try {
-      if (!host) throw new Error('this peer does not run')
+      if (!host) throw new Error('this peer is not running')
       result = await withDeadline(systemClock, times.lookUpMs, 'the lookup', (signal) =>
         this.#ask(host, step, { path, signal }),
       )

@@ -109,7 +109,7 @@ class Swarm {
       const starts = Math.min(Math.max(this.#running.size, 1), startedAtOnce * processes, nodes - this.#running.size)
       outcomes.push(...(await this.#round({ durationMs: 0, kills: 0, starts, asks: none })))
       await this.#waitUntilCalm()
-      say(`${this.#running.size} of ${nodes} peers run`)
+      say(`${this.#running.size} of ${nodes} peers are running`)
     }
     await sleep(systemClock, settleMs, this.#options.signal)
     await this.#waitUntilCalm()

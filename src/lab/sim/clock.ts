@@ -89,7 +89,7 @@ export class SimulatedTime {
       next.fire = undefined
       sameTime = next.dueMs > this.#nowMs ? 0 : sameTime + 1
       if (sameTime > sameTimeMost)
-        throw new Error(`${sameTimeMost} events, and time does not pass: something runs in circles`)
+        throw new Error(`${sameTimeMost} events ran without simulated time advancing; this is probably an endless loop`)
       this.#nowMs = next.dueMs
       this.#fired++
       this.#addToDigest(next)

@@ -31,7 +31,7 @@ export function scaleLines(balances: readonly Balance[], traffic: readonly Traff
     ...table([['members', 'records each', 'fullest', 'moved by a join', 'by a loss'], ...ring]),
     '',
     ...table([['members', 'sent', 'pings', 'connections', 'of a core', 'memory', 'join known', 'loss known'], ...rest]),
-    'one member at rest, with its part of the simulated network; known: to all members',
+    'figures are for one idle member, including its part of the simulated network; known: time until all members know',
   ]
 }
 

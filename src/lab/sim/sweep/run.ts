@@ -71,7 +71,7 @@ const cidBytes = 1_000
 /** Throws if there are no CIDs or servers, or if the run would not fit in memory or on disk. */
 export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'servers'>, room: Room): void {
   if (cids < 1 || servers < 1)
-    throw new NodeError('REQUEST_INVALID', 'a sweep needs at least 1 CID, and 1 server to tell of it')
+    throw new NodeError('REQUEST_INVALID', 'a sweep needs at least 1 CID, and 1 server to announce it to')
   const parts: [what: string, needed: number, free: number][] = [
     [`${servers.toLocaleString('en')} servers`, servers * serverBytes, room.freeMemoryBytes],
     [`${cids.toLocaleString('en')} CIDs`, cids * cidBytes, room.freeDiskBytes],
@@ -80,7 +80,7 @@ export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'server
     if (needed > free)
       throw new NodeError(
         'REQUEST_INVALID',
-        `${what} take ${formatSize(needed)}, and there are ${formatSize(free)} free`,
+        `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free`,
       )
 }
 
@@ -138,7 +138,7 @@ class SweepSimulation {
       const cids = Array.from({ length: Math.min(addedAtOnce, count - added) }, () => this.#newCid())
       await Promise.all(cids.map((cid) => announcer.announce(cid)))
     }
-    this.#options.say(`${count.toLocaleString('en')} roots wait to be announced`)
+    this.#options.say(`${count.toLocaleString('en')} roots are waiting to be announced`)
   }
 
   /** Runs the first sweep, and restarts the announcer halfway through. */
@@ -155,7 +155,7 @@ class SweepSimulation {
     this.#result.firstSweepMs = this.#time.nowMs - startedMs
     this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
     this.#count()
-    this.#options.say(`all are announced, with ${this.#result.lookups[0]} lookups`)
+    this.#options.say(`all roots are announced, with ${this.#result.lookups[0]} lookups`)
   }
 
   /** Runs one cycle, during which servers are gradually replaced. */
