@@ -69,8 +69,8 @@ function lackOf(
   // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
   const doWithout =
     except.length > 0
-      ? "or do without one: add its name to those in the setting 'offsite.except', with commas between them"
-      : `or do without one: 'potluck config offsite.except ${word}'`
+      ? "or, if the folder needs no off-site copy, add its name to those in the setting 'offsite.except', with commas between them"
+      : `or, if the folder needs no off-site copy, run 'potluck config offsite.except ${word}'`
   // For `excluded`, the only zone with copies may be the off-site one.
   const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
   const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
@@ -96,7 +96,7 @@ const explanations = (
   ],
   excluded: [
     'the machines of only one zone keep copies of it',
-    'keep all of it on a machine in another zone that is not lean',
+    'keep the whole folder, without --lean or --only, on a machine in another zone',
     true,
   ],
   single: ['only one copy is wanted'],
@@ -105,13 +105,13 @@ const explanations = (
     "make room there ('potluck doctor' shows whether the capacity is reached or a disk is full or missing), or add a machine there",
     true,
   ],
-  failing: ['a machine in another zone cannot keep or prove its copy', "run 'potluck doctor' there"],
+  failing: ['a machine in another zone cannot store or verify its copy', "run 'potluck doctor' there"],
   zones: [
     'its copies go to zones that are unnamed or differ only in case',
-    "give each house one name with 'potluck config zone NAME'",
+    "give each house one zone name with 'potluck config zone NAME'",
   ],
   away: [
-    'the machines in the other zones are away, or the one that has its last change is',
+    'the machines in the other zones are offline, or the machine with its latest change is offline',
     "start one of them: 'potluck members' shows them",
   ],
   copying: ['it is being copied'],
@@ -134,8 +134,8 @@ function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
           ),
         )
       const spellings = [...new Set(same.map(({ zone }) => zone))].sort()
-      const message = `the zones ${spellings.join(' and ')} differ only in case, so copies that should be in two houses may be in one`
-      const mend = "give each house one name with 'potluck config zone NAME' on its machines"
+      const message = `the zones '${spellings.join("' and '")}' differ only in case, so copies that should be in two houses may be in one`
+      const mend = "give each house one zone name with 'potluck config zone NAME' on its machines"
       return spellings.length > 1 ? [warning('case', same, message, mend)] : []
     }),
     ...members
@@ -144,7 +144,7 @@ function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
         warning(
           'unreported',
           [one],
-          `${one.name} has not said what lacks an off-site copy, so there may be more`,
+          `${one.name} has not reported which content lacks an off-site copy, so this list may be incomplete`,
           'if it runs an earlier release, update it',
         ),
       ),

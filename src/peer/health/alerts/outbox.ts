@@ -35,7 +35,7 @@ export class Outbox extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.waiting.length} alerts wait${this.failure === undefined ? '' : `: ${this.failure}`}`
+    return `${this.waiting.length} alerts are queued${this.failure === undefined ? '' : `: ${this.failure}`}`
   }
 
   add(alert: Alert): void {

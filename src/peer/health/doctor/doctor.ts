@@ -121,8 +121,8 @@ function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
 }
 
 function notRunning({ home }: Facts): CheckResult {
-  const message = 'no peer is running on this home, so only the disk was checked'
-  const flag = isAbsolute(home) ? ` (home ${home})` : ''
+  const message = 'no peer is running in this home directory, so only the disk was checked'
+  const flag = isAbsolute(home) ? ` (${home})` : ''
   return failedCheck('running', `${message}${flag}`, "start one with 'potluck start'")
 }
 
@@ -138,7 +138,7 @@ export function outdatedSecret([address]: readonly string[]): Trouble | undefine
   if (address === undefined) return undefined
   return {
     what: `${address} answers and has another secret: the cluster secret was replaced, and one of the two machines missed the change`,
-    mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub, and with --role for a machine that is no admin), and 'potluck join LINE' on the one that has the old secret",
+    mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub, and with --role for a machine that is not an admin), and 'potluck join INVITE' on the machine that has the old secret",
   }
 }
 
@@ -156,7 +156,7 @@ export function bootstrapCheck({
   const mend =
     connections > 0
       ? "other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from 'potluck config bootstrap'"
-      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there, with --role if this machine is no admin, and 'potluck join LINE' here"
+      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there, with --role if this machine is not an admin, and 'potluck join INVITE' here"
   return {
     ...failedCheck('bootstrap', `${first}${rest} ${rest ? 'do' : 'does'} not answer`, mend),
     ok: connections > 0,
@@ -225,12 +225,12 @@ export function membersCheck({
   const dead = others.filter(({ liveness, trouble }) => liveness === 'dead' && !trouble)
   if (dead.length === 0) return passedCheck('members', membership)
   // Absent members pass, since laptops sleep. The check of copies reports whether any content is at risk.
-  const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone ${zone})`)
+  const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone '${zone}')`)
   const more = dead.length > 3 ? ` and ${dead.length - 3} more` : ''
   const hint = isOffline || areOnlySleepersAway ? '' : "; if a machine is lost for good, run 'potluck forget MACHINE'"
   return passedCheck(
     'members',
-    `${dead.length} of ${counted(others.length, 'other machine')} ${dead.length === 1 ? 'is' : 'are'} away: ${names.join(', ')}${more}${hint}`,
+    `${dead.length} of ${counted(others.length, 'other machine')} ${dead.length === 1 ? 'is' : 'are'} offline: ${names.join(', ')}${more}${hint}`,
   )
 }
 
@@ -248,8 +248,8 @@ export function capacityCheck({ disk, added = disk, storeBytes, capacity, online
 }
 
 const findabilityTexts: Record<Findability, string> = {
-  found: 'others can find what this machine has: a lookup of a sample in the DHT led to it',
-  missing: "a lookup of a sample of this machine's content in the DHT did not lead to it",
+  found: 'others can find what this machine has: a lookup of a sample in the DHT found this machine',
+  missing: "a lookup of a sample of this machine's content in the DHT did not find this machine",
   empty: 'this machine has no pins to announce',
   waiting: 'the pins of this machine are about to be announced',
   unknown: 'the announcements were not checked, because no server of the DHT answered',

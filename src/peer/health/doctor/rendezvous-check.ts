@@ -65,13 +65,13 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
   if (unknown.length > 0)
     return failedCheck(
       check,
-      `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address that leads there`,
+      `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address for reaching them from another network`,
       `run 'potluck config rendezvous ${setting}' there, and then once 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
     )
   const limit = status.isSymmetric
     ? '; it is behind a symmetric NAT, so it cannot reach members behind another one'
     : ''
-  return passedCheck(check, `this machine is at the rendezvous (${setting})${limit}`)
+  return passedCheck(check, `this machine can be found through the rendezvous (${setting})${limit}`)
 }
 
 function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | undefined {
@@ -81,7 +81,7 @@ function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | unde
   if (!first) return undefined
   return failedCheck(
     check,
-    `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}, and has the rendezvous off, which is used there`,
+    `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}; the rendezvous is on there, but off on this machine`,
     `turn it on with 'potluck config rendezvous ${nodesIn(first.addresses)}'; 'potluck config rendezvous' says what third parties learn`,
   )
 }

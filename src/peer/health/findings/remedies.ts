@@ -10,8 +10,8 @@ import type { Cause, Finding, Lapse } from './causes.ts'
 export type Advice = Remedy & { text: string }
 
 const invite = "add a machine with 'potluck invite'"
-const start: Advice = { action: 'start', text: "start the machines that are away: 'potluck members' shows them" }
-const whoIsAway = "'potluck members' shows which machines are away"
+const start: Advice = { action: 'start', text: "start the machines that are offline: 'potluck members' shows them" }
+const whoIsAway = "'potluck members' shows which machines are offline"
 const makeRoom: Advice = {
   action: 'giveSpace',
   text: `'potluck members' shows how full each machine is; if 'potluck doctor' there finds no disk missing or full, run 'potluck config capacity SIZE' there, or ${invite}`,
@@ -19,11 +19,11 @@ const makeRoom: Advice = {
 
 export const restoreHome: Advice = {
   action: 'restoreHome',
-  text: "restore the home from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
+  text: "restore potluck's home directory from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
 }
 export const findLockedBlocks: Advice = {
   action: 'start',
-  text: "start the other holders, or mount a disk that is missing; 'potluck folder locks' shows the folders",
+  text: "start the other machines that store the locked content, or mount a disk that is missing; 'potluck folder locks' shows the folders",
 }
 
 const offSiteActions: Partial<Record<OffSiteLack['cause'], Remedy['action']>> = {
@@ -43,8 +43,8 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   catalog: () => restoreHome,
   unreadable: forLost,
   asleep: forLost,
-  unopened: () => ({ action: 'repair', text: 'it opens by itself once that is fixed' }),
-  failing: () => ({ action: 'repair', text: 'it resumes by itself once that is fixed' }),
+  unopened: () => ({ action: 'repair', text: 'the folder opens automatically once the cause is fixed' }),
+  failing: () => ({ action: 'repair', text: 'synchronization resumes automatically once the cause is fixed' }),
   onlyStorage: ({ folder }) => ({
     action: 'makePrivate',
     text: `storage machines keep only private folders: run 'potluck folder set ${shellWord(folder)} --private', or add a member with 'potluck invite --role member'`,
@@ -75,11 +75,11 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   unshareable: ({ folder }) => ({ action: 'repair', text: unshareableAdvice(folder) }),
   localChanges: ({ folder }) => ({
     action: 'decide',
-    text: `this machine only receives that folder; 'potluck folder status ${shellWord(folder)}' lists them, and 'potluck folder revert ${shellWord(folder)}' moves them out of it`,
+    text: `this machine only receives that folder; 'potluck folder status ${shellWord(folder)}' lists the local changes, and 'potluck folder revert ${shellWord(folder)}' moves them out of the folder`,
   }),
   lock: () => findLockedBlocks,
   keyEnded: ({ key: { id, mayBeKept } }) => {
-    const replace = `give the program that uses it a new one from 'potluck key create NAME', and run 'potluck key rm ${id}'`
+    const replace = `give the program that uses this key a new key from 'potluck key create NAME', and run 'potluck key rm ${id}'`
     const keep = `if no stranger can have learned its secret, run 'potluck key keep ${id}'; otherwise ${replace}`
     return { action: mayBeKept ? 'keepKey' : 'replaceKey', text: `on an admin, ${mayBeKept ? keep : replace}` }
   },
@@ -101,7 +101,7 @@ export function unshareableAdvice(folder: string): string {
 }
 
 function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Advice {
-  const text = "print a recovery kit with 'potluck kit create', and keep it outside your home"
+  const text = "print a recovery kit with 'potluck kit create', and keep it outside your house"
   return reader
     ? { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
     : { action: 'printKit', text }
@@ -117,13 +117,13 @@ function forLost(
   const [first] = earlier
   const restore =
     first &&
-    `'potluck folder restore ${shellWord(folder)} ${shellWord(first.path)} --at ${first.at}' brings back an earlier version${files > 1 ? ' of one, and this status then names the next' : ''}`
+    `'potluck folder restore ${shellWord(folder)} ${shellWord(first.path)} --at ${first.at}' brings back an earlier version${files > 1 ? ' of one file, and this status then names the next file' : ''}`
   if (away.length > 0) {
     const otherwise = restore ? `; if that is impossible, ${restore}` : ''
     return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
   }
   return restore
-    ? { action: 'restoreVersion', text: `unless a backup or a missing disk has the newest, ${restore}${rest}` }
+    ? { action: 'restoreVersion', text: `unless a backup or a missing disk has the newest version, ${restore}${rest}` }
     : { action: 'addAgain', text: `add them again from a backup, unless a missing disk has them${rest}` }
 }
 
@@ -162,7 +162,7 @@ function forLapse({ peer, site, how }: Lapse): Advice {
   const all: Record<Lapse['how'], [Remedy['action'], string]> = {
     left: [
       'inviteStorage',
-      `invite it or another machine there with 'potluck invite --role storage --zone ${zone} --once'`,
+      `invite that machine again, or another one in its zone, with 'potluck invite --role storage --zone ${zone} --once'`,
     ],
     noSpace: ['giveSpace', "run 'potluck config capacity SIZE' there"],
     moved: ['nameZone', `if it has not moved, run 'potluck config zone ${zone}' there`],
@@ -171,6 +171,6 @@ function forLapse({ peer, site, how }: Lapse): Advice {
   return {
     action,
     peers: [peer],
-    text: `${text}; to do without one, run 'potluck alerts dismiss ${lapseId(peer)}' on an admin`,
+    text: `${text}; if you need no off-site copy, run 'potluck alerts dismiss ${lapseId(peer)}' on an admin`,
   }
 }

@@ -18,24 +18,24 @@ export interface Context {
 
 export const unmetText = 'this machine has not reached its cluster yet, and knows nothing about the copies there'
 export const lostCatalogText =
-  'this machine has lost its catalog, and with it its open folders and all versions and pins that no other machine has'
+  'this machine has lost its catalog (the database of its content), and with it its open folders and all versions and pins that no other machine has'
 export const incompleteLockText =
-  'this machine has lost blocks that a lock keeps, and no member has given them back yet'
+  'this machine has lost part of its locked content, and has not recovered it from another machine yet'
 
 export const doubts: Record<Doubt, string> = {
   records: 'the machines are still exchanging their lists of folders and pins',
   damage: 'a machine has found damaged blocks, and is checking which copies they affect',
   silence: 'a machine does not answer, so its copies cannot be checked',
-  presence: 'a machine has just gone away, and the others are still counting the copies without it',
+  presence: 'a machine has just gone offline, and the others are still counting the copies without it',
 }
 
 const lapses: Record<Lapse['how'], string> = {
   left: 'has left the cluster',
-  noSpace: 'gives no space any more',
+  noSpace: 'no longer offers storage space',
   moved: 'is in another zone now',
 }
 
-const alone = 'on this machine alone, and lost if its disk fails'
+const alone = 'on this machine alone, and would be lost if its disk failed'
 
 const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => string } = {
   excluded: ({ trouble }) => trouble.what,
@@ -46,13 +46,13 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
   onlyStorage: ({ folder }) => `the folder ${folder} is ${alone}`,
   sparse: ({ folder, copies: { copies, hasDirectory } }) =>
-    `the folder ${folder} has ${copies === 0 ? 'no proven copy' : 'only one proven copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because an edit destroys them'}`,
+    `the folder ${folder} has ${copies === 0 ? 'no verified copy' : 'only one verified copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because editing a file here overwrites its only local copy'}`,
   onlyMachine: ({ folder }, context) =>
     `${context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`} ${alone}${othersAlone(context)}`,
   uncounted: ({ folder }, { facts }) =>
-    `the copies of the folder ${folder} cannot be counted ${facts.isStorerAway ? 'while other machines are away' : 'until the machines have exchanged its records'}`,
+    `the copies of the folder ${folder} cannot be counted ${facts.isStorerAway ? 'while other machines are offline' : 'until the machines have exchanged information about it'}`,
   blocked: ({ folder, copies: { why } }) =>
-    `the folder ${folder} has fewer copies than wanted, and no more are made for now (${why})`,
+    `the folder ${folder} has fewer copies than wanted, and no more can be made for now (${why})`,
   single: (finding, context) => `${withAlike(finding, context)} ${alone}${othersAlone(context)}`,
   pinsShort: (_, context) =>
     afterAwaited(context) +
@@ -62,43 +62,43 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     ),
   pinsSingle({ count }, context) {
     const noun = context.facts.isStorage ? 'private folder' : 'pin'
-    return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and lost if its disk fails`
+    return `${afterAwaited(context)}${counted(count, `${noun} is`, `${noun}s are`)} on one machine alone, and would be lost if its disk failed`
   },
   offSiteEnded: ({ lapse: { name, site, how } }) =>
-    `nothing has an off-site copy any more: ${name}, in the zone ${site}, ${lapses[how]}`,
+    `nothing has an off-site copy any more: ${name}, in zone '${site}', ${lapses[how]}`,
   stuck: ({ mount }) => stagedIn(mount),
   offline: (_, { facts }) =>
     facts.isAlone
       ? 'no other machine is connected, so changes are copied later'
-      : 'the machines that stay on are out of reach, so some copies are made later',
+      : 'the always-on machines cannot be reached, so some copies will be made later',
   asleep: ({ folder, lost }) =>
-    `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is awake again`,
+    `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is online again`,
   offSite: ({ lack }, { findings }) => {
     const more = findings.reduce((sum, one) => sum + ('lack' in one && one.lack !== lack ? one.lack.count : 0), 0)
-    return more === 0 ? lack.message : `${lack.message}; ${more} more ${more === 1 ? 'has' : 'have'} none either`
+    return more === 0 ? lack.message : `${lack.message}; ${more} more ${more === 1 ? 'has' : 'have'} no off-site copy either`
   },
-  hidden: () => 'so many machines are away that the copies of some pins and folders cannot be checked',
+  hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
   doubt: ({ doubt }) => doubts[doubt],
   staged: ({ mount }) => stagedIn(mount),
   sleepers: (_, { facts }) => {
     const names = facts.folders.flatMap(({ name, is }) => (is === 'alone' || is === 'awaited' ? [name] : []))
-    return `${names.length > 0 ? newIn(names) : 'some content'} is on one machine alone until another one wakes`
+    return `${names.length > 0 ? newIn(names) : 'some content'} is on one machine alone until another machine is online`
   },
-  unconnected: () => 'what is new is on this machine alone until another one is back',
+  unconnected: () => 'new content is on this machine alone until another machine is online',
   copying: (finding, context) => {
     if (finding.copies.awaitsKeys)
-      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run 'potluck folder grant' on a reader`
+      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run 'potluck folder grant' on a machine that can read the folder`
     const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
     return `${withAlike(finding, context)} being ${isCopied ? 'copied to other machines' : 'checked for changes'}`
   },
   awaited: (finding, context) =>
-    `${newIn(alike(finding, context).map(({ folder }) => folder))} is on this machine alone until another one is back`,
+    `${newIn(alike(finding, context).map(({ folder }) => folder))} is on this machine alone until another machine is online`,
   pinsCopying: () => 'some pins or folders are being copied',
   offSitePending: ({ lack }) => lack.message,
   revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
   versions: ({ folder }) => `some earlier versions in ${folder} cannot be read`,
   paused: ({ folder }) => `${folder} is paused here`,
-  held: ({ folder }) => `held files in ${folder} wait for 'potluck folder accept' or 'revert'`,
+  held: ({ folder }) => `held files in ${folder} are not synchronized until you run 'potluck folder accept' or 'potluck folder revert'`,
   unshareable: ({ folder }) => `some files in ${folder} cannot be shared`,
   localChanges: ({ folder }) => `local changes in ${folder} have no copies`,
   stranded: ({ folder }) => `incomplete or unshared files in a mount of ${folder} have no copies`,
@@ -107,7 +107,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   lock: () => incompleteLockText,
   keyEnded: ({ key }) => `the access key ${key.name} has stopped working: ${endings[key.why]}`,
   kitOutdated: (finding, context) =>
-    `no kit for ${keylessFolders(finding, context)} has the present address of a holder that would survive the loss of ${lostPlace(finding)}`,
+    `no recovery kit for ${keylessFolders(finding, context)} has the current address of a machine whose copy would survive the loss of ${lostPlace(finding)}`,
   keyUnprinted: (finding, context) =>
     `everything in ${keylessFolders(finding, context)} would be lost with ${lostPlace(finding)}: the other copies are encrypted, and no recovery kit or key was printed`,
 }
@@ -125,22 +125,22 @@ export function safeText(facts: SafetyFacts): string {
   if (!replicas || !waiting) return 'this machine keeps nothing for a cluster'
   if (waiting.pins === 0) return 'every folder and pin has its copies'
   return waiting.reasons.some(({ cause }) => cause === 'away')
-    ? 'everything is on two machines or more, counting those that are away for now'
+    ? 'everything is on two machines or more, counting those that are offline for now'
     : 'everything is on every machine that can store it; more copies are made when more machines join'
 }
 
-/** `3 files cannot be read from any machine that is here: a, b, c`. */
+/** `3 files cannot be read from any machine that is online: a, b, c`. */
 export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
   const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
   const more = files > named.length ? ` and ${files - named.length} more` : ''
-  return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is here: ${named.join(', ')}${more}`
+  return `${files === 1 ? '1 file' : `${files} files`} cannot be read from any machine that is online: ${named.join(', ')}${more}`
 }
 
 /** How many pins have too few copies, and why. */
 export function waitingText({ pins, reasons }: Shortage, noun = 'pin'): string {
   const which = pins === 1 ? `1 ${noun} has` : `${pins} ${noun}s have`
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
-  return `${which} fewer copies than wanted, and no more are made for now (${why.join(' · ')})`
+  return `${which} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
 }
 
 type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
@@ -157,7 +157,7 @@ function keylessFolders(finding: KeyFinding, context: Context): string {
   return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
 }
 
-const newIn = (names: readonly string[]): string => `what is new in ${names.slice(0, 3).join(', ')}`
+const newIn = (names: readonly string[]): string => `new content in ${names.slice(0, 3).join(', ')}`
 
 function alike<F extends Finding>(finding: F, { findings }: Context): F[] {
   return [finding, ...findings.filter((one): one is F => one !== finding && one.cause === finding.cause)]

@@ -23,18 +23,18 @@ export function suggestPresence({ hasBattery, uptime }: PresenceFacts): Suggesti
 }
 
 export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'): string {
-  const ifSleeps = `'${command} config presence sometimes' lets the others write without it, and keeps its copies counted`
-  const ifStays = `'${command} config presence always' tells the others that its absence is a problem`
-  if (!suggestion) return `if this machine sleeps, ${ifSleeps}; if it stays on, ${ifStays}`
+  const ifSleeps = `'${command} config presence sometimes' tells the other machines not to wait for it, and to count its copies while it is offline`
+  const ifStays = `'${command} config presence always' makes the other machines report a problem when it is offline`
+  if (!suggestion) return `if this machine is often off, ${ifSleeps}; if it is always on, ${ifStays}`
   const { presence, why } = suggestion
-  return `${why}; ${presence === 'always' ? `if it stays on, ${ifStays}` : `if it sleeps, ${ifSleeps}`}`
+  return `${why}; ${presence === 'always' ? `if it is always on, ${ifStays}` : `if it is often off, ${ifSleeps}`}`
 }
 
 /** `isIgnored`: the setting is `sometimes`, and a member runs a potluck version that does not support it. */
 export function presenceCheck(presence: Presence | '', facts: PresenceFacts & { isIgnored: boolean }): CheckResult {
   const check = 'presence'
   if (presence === '') return { check, ok: true, message: `presence is not set: ${adviceOn(suggestPresence(facts))}` }
-  if (!facts.isIgnored) return { check, ok: true, message: `this machine is on ${presence}` }
+  if (!facts.isIgnored) return { check, ok: true, message: `this machine is marked as ${presence === 'always' ? 'always on' : 'often off'}` }
   return {
     check,
     ok: false,

@@ -78,13 +78,13 @@ function foundIn(facts: SafetyFacts, patience: Patience): Found[] {
 }
 
 function troubleOf(finding: Finding, facts: SafetyFacts): Trouble {
-  const mend = adviceFor(finding, facts)?.text ?? 'keep the machines on until it is done'
+  const mend = adviceFor(finding, facts)?.text ?? 'keep the machines on until copying has finished'
   return { what: sentenceOfFinding(finding, { facts, findings: [] }), mend }
 }
 
 function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFacts, patience: Patience): Found {
   const { folder, lost, copies } = finding
-  const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is here`
+  const summary = (it: string): string => `some files in ${it} cannot be read from any machine that is online`
   const details = troubleOf({ ...finding, cause: 'unreadable' }, facts)
   const text = copies
     ? inFolder(copies, details, summary)
@@ -141,6 +141,6 @@ function ended(finding: Finding, facts: SafetyFacts): Problem | undefined {
     return { id: lapseId(finding.lapse.peer), kind: 'copies', ...trouble(), finding }
   if (finding.cause === 'keyEnded') return { id: `key/${finding.key.id}`, kind: 'key', ...trouble() }
   if (finding.cause !== 'kitOutdated') return undefined
-  const what = 'no recovery kit has the present address of a holder that would survive'
+  const what = 'no recovery kit has the current address of a machine that would still have a copy after a loss'
   return { id: 'kit-addresses', kind: 'kit', ...trouble(), outside: { ...trouble(), what }, finding }
 }

@@ -84,7 +84,7 @@ export function exclusionOf({ components, host }: Online): Trouble | undefined {
   const trouble = missingAdmission(components) ?? members.trouble ?? refusal
   if (trouble || members.standing !== 'forgotten') return trouble
   const { what, mend } = members.forgetting()
-  return { what: `${what}, so nobody keeps copies for it`, mend }
+  return { what: `${what}, so no other machine keeps copies for it`, mend }
 }
 
 /**

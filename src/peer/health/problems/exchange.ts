@@ -36,7 +36,7 @@ export class ReportExchange extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.#sent.size} members are told of this machine's problems`
+    return `${this.#sent.size} members receive this machine's problem reports`
   }
 
   problemsChanged(): void {

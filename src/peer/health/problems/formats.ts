@@ -71,7 +71,7 @@ const state = row('monitor', {
 })
 export type MonitorState = TypeOf<typeof state>
 
-export const refuseStored = (what: string): Error => new NodeError('HOME_INVALID', `the home has ${what} in its alerts`)
+export const refuseStored = (what: string): Error => new NodeError('HOME_INVALID', `the stored alerts in the home directory have ${what}`)
 
 export const monitorStates = message(state, { refuse: refuseStored })
 

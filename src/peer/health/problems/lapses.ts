@@ -84,7 +84,7 @@ export class Lapses {
     if (!found)
       throw new NodeError(
         'REQUEST_INVALID',
-        "only the end of an off-site copy can be dismissed, and there is none with this ID; 'potluck status' says what ends each problem",
+        "only an alert about a lost off-site copy can be dismissed, and there is none with this ID; 'potluck status' says how to fix each problem",
       )
     const incarnation = Math.max(found.incarnation + 1, members.member(found.peer)?.incarnation ?? 0)
     await records.put(dismissalKey(found.peer), incarnations.encode(incarnation), options)

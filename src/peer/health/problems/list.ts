@@ -120,7 +120,7 @@ function exclusions({ exclusion, machines }: Evidence): Problem[] {
         ]
       : [],
   )
-  // A machine that is shut out has the same trouble with every other.
+  // A machine that is excluded has the same trouble with every other.
   return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
 }
 
@@ -131,15 +131,15 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
     const forget = `if it is lost for good, run 'potluck forget ${shellWord(name)}'${mayForget ? '' : ' on an admin'}`
     const texts = {
       always: {
-        what: `${name} should stay on, and has been gone for ${span}`,
+        what: `${name} should be always on, but has been offline for ${span}`,
         mend: `check its power and network, and that potluck runs there; ${forget}`,
       },
       sometimes: {
-        what: `${name} has been gone for ${span}, longer than a machine may sleep (repair.sleep)`,
+        what: `${name} has been offline for ${span}, longer than the setting 'repair.sleep' allows`,
         mend: `start it; ${forget}`,
       },
       unset: {
-        what: `${name} has been gone for ${span}, and its presence is not set`,
+        what: `${name} has been offline for ${span}, and its presence is not set`,
         mend: `start it; if it is often off, run 'potluck config presence sometimes' there; ${forget}`,
       },
     }
@@ -156,7 +156,7 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
   if (voting.state === 'waiting' && !(absent.length > 0 && absent.every(isOverdue))) return []
   const what =
     voting.state === 'lost'
-      ? 'strict operations and S3 writes have lost their majority'
+      ? 'strict operations and S3 writes fail, because too many of the machines that must confirm them were forgotten or lost their data'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
   const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run 'potluck key keep NAME'`
   const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or recover`
@@ -166,8 +166,8 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
 function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
   const isUnset = settings.presence === ''
   if (exclusion || isolatedMs < Math.max(1, settings[isUnset ? 'repair.grace' : 'repair.sleep'])) return []
-  const what = `this machine has reached no other for ${spanText(isolatedMs)}, so its changes have no copies`
-  const setting = isUnset ? "; if it is often away, run 'potluck config presence sometimes'" : ''
+  const what = `this machine has not reached any other machine for ${spanText(isolatedMs)}, so its changes have no copies`
+  const setting = isUnset ? "; if it is often offline, run 'potluck config presence sometimes'" : ''
   return [{ id: 'isolated', kind: 'isolated', what, mend: `connect it to the network of the others${setting}` }]
 }
 
@@ -177,12 +177,12 @@ function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
     const text =
       state === 'readonly'
         ? {
-            what: `the disk ${path} takes no writes (${why})`,
+            what: `the disk ${path} cannot be written to (${why})`,
             mend: `check it and mount it for writing, or move its blocks away with '${remove}'`,
           }
         : {
             what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})`,
-            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or give it up with '${remove} --lost'; what other machines have is fetched again`,
+            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or remove it as lost with '${remove} --lost'; content that other machines have is fetched again`,
           }
     return { id: `disk/${path}`, kind: 'disk', peer, ...text }
   })
@@ -195,7 +195,7 @@ function unopenedFolders({ unopened = [], self: peer }: Evidence): Problem[] {
       folder,
       {
         what: `the folder ${folder.name} cannot be opened: ${folder.why}`,
-        mend: 'it opens by itself once that is fixed',
+        mend: 'the folder opens automatically once the cause is fixed',
       },
       (it) => `${it} cannot be opened`,
     ),
@@ -231,7 +231,7 @@ function ofFolder(folder: FolderEvidence, peer: PeerId | undefined): Problem[] {
   const problems: Problem[] = []
   const add = (kind: Problem['kind'], text: ReturnType<typeof inFolder>, suffix = ''): void =>
     void problems.push({ id: `${kind}/${folder.id}${suffix}`, kind, peer, ...text })
-  const mend = 'it resumes by itself once that is fixed'
+  const mend = 'synchronization resumes automatically once the cause is fixed'
   const stop = pause === undefined ? `in the folder ${name} ${failure}` : `the folder ${name} has paused: ${pause}`
   if (pause !== undefined || (failure !== undefined && !shortage))
     add('paused', {
@@ -307,7 +307,7 @@ function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
     if (!isLow && fullInMs >= problemLimits.fullSoonMs * margin) return []
     const what = isLow ? `only ${freeText(disk)}` : `${freeText(disk)}, enough for about ${spanText(fullInMs)}`
     const mend =
-      "'potluck gc' frees what nothing needs, and 'potluck folder status --disk' shows what folders and their versions take; or add a disk with 'potluck disk add PATH'"
+      "'potluck gc' deletes data that is no longer needed, and 'potluck folder status --disk' shows how much space folders and their versions use; or add a disk with 'potluck disk add PATH'"
     return [{ id, kind: 'space', peer, what, mend }]
   })
 }

@@ -23,7 +23,7 @@ export class StoredRow<T> {
       const bytes = this.#table.get(this.#key)
       return bytes && this.#format.decode(bytes)
     } catch (error) {
-      this.#log.warn(`${sentenceOf(error)}, so some may be sent again`)
+      this.#log.warn(`${sentenceOf(error)}, so some alerts may be sent again`)
       return undefined
     }
   }

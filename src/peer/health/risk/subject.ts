@@ -23,7 +23,7 @@ export function subjectOf(
     if (machine !== undefined) throw new NodeError('REQUEST_INVALID', 'name a machine or a zone, not both')
     const found = zoneNamed(online, zone)
     if (!found)
-      throw new NodeError('REF_NOT_FOUND', `no machine is in the zone '${zone}'; 'potluck members' shows the zones`)
+      throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; 'potluck members' shows the zones`)
     return found
   }
   if (machine === undefined) return { peers: [members.self] }
