@@ -28,7 +28,7 @@ interface AutostartDeps {
 
 const lingerAdvice = "'sudo loginctl enable-linger $USER'"
 /** Shown if systemd's lingering (running after logout) could not be enabled, as on Debian without polkit. */
-export const lingerWarning = `it ends when you log out, until you type ${lingerAdvice}`
+export const lingerWarning = `the service stops when you log out; to keep it running, run ${lingerAdvice}`
 
 type Placed = Service & { owner?: Owner | undefined }
 
@@ -48,7 +48,7 @@ export class Autostart {
     const service = await this.#find()
     if (service) return service
     const why =
-      "neither systemd nor launchd runs here: have 'potluck start' run by what starts programs on this machine"
+      "neither systemd nor launchd runs here: add 'potluck start' to the startup programs of this machine yourself"
     throw new NodeError('SERVICE_FAILED', why)
   }
 
@@ -156,7 +156,7 @@ export class Autostart {
       const advice = `stop its peer, and run 'chown -R ${owner.name}: ${shellWord(home.path)}', also for its folders and disks`
       throw new NodeError(
         'SERVICE_FAILED',
-        `the service would run as ${owner.name}, but the home has files of root; ${advice}`,
+        `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,
       )
     }
     const [isRunning, { command }] = [await isTaken(home), this.#system.command()]
@@ -209,8 +209,8 @@ export class Autostart {
       )
     const other = await this.#otherHome(service)
     if (other === undefined) return service
-    const advice = `give this home's directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
-    throw new NodeError('SERVICE_FAILED', `the service ${service.name} starts another home, ${other}; ${advice}`)
+    const advice = `give this home directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
+    throw new NodeError('SERVICE_FAILED', `the service ${service.name} belongs to another home directory, ${other}; ${advice}`)
   }
 
   /**

@@ -41,7 +41,7 @@ function accountOf(uid: number): Owner {
     const { username: name, gid, homedir: userHome } = userInfo()
     return { name, uid, gid, userHome }
   } catch (cause) {
-    throw new NodeError('SERVICE_FAILED', `the home belongs to the user ID ${uid}, which has no account here`, {
+    throw new NodeError('SERVICE_FAILED', `potluck's home directory belongs to the user ID ${uid}, which has no account here`, {
       cause,
     })
   } finally {

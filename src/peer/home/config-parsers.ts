@@ -10,7 +10,7 @@ import { exactSize, parseRate } from '../../core/units.ts'
 
 export const textList = (value: unknown): string[] => {
   const list = typeof value === 'string' ? value.split(/[\s,]+/).filter((item) => item !== '') : value
-  if (!Array.isArray(list) || list.some((item) => typeof item !== 'string')) throw invalid('a list of texts')
+  if (!Array.isArray(list) || list.some((item) => typeof item !== 'string')) throw invalid('a list of strings')
   return list as string[]
 }
 
@@ -51,7 +51,7 @@ export function absolutePath(value: unknown): string {
 export const loopbackPort = (value: unknown): string => {
   const read = hostPort('127.0.0.1:5101')(value)
   if (!['127.0.0.1', 'localhost', '[::1]'].includes(read.replace(/:\d+$/, '')))
-    throw invalid('a loopback address (127.0.0.1, localhost or [::1]): whoever reaches the API owns the peer')
+    throw invalid('a loopback address (127.0.0.1, localhost or [::1]): the API gives full control of the peer')
   return read
 }
 

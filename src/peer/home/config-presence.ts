@@ -17,7 +17,7 @@ export interface PresenceConfig {
 const absence = amount(
   parseTime,
   times.absenceMs,
-  `a time such as 12h, at most ${times.absenceMs / 86_400_000} days: whoever is away for longer counts as new`,
+  `a time such as 12h, at most ${times.absenceMs / 86_400_000} days: a machine that is offline for longer is treated as a new one`,
 )
 
 export const presenceKeys = {
@@ -25,7 +25,7 @@ export const presenceKeys = {
     atOnce: true,
     fallback: '',
     explain:
-      '`always`: this machine stays on, and its absence is a problem; `sometimes`: it sleeps, its copies count meanwhile, and writes do not wait for it',
+      '`always`: this machine is always on, and a problem is reported if it stays offline; `sometimes`: it is often off, its copies still count while it is offline, and writes do not wait for it',
     choices: ['', 'always', 'sometimes'],
     parse: (value: unknown): Presence | '' => {
       if (value === '' || value === 'always' || value === 'sometimes') return value
@@ -44,7 +44,7 @@ export const presenceKeys = {
     atOnce: true,
     fallback: times.sleepGraceMs,
     explain:
-      'how long a machine whose presence is `sometimes` may be away before others rebuild its copies, such as 14d',
+      'how long a machine whose presence is `sometimes` may be offline before others rebuild its copies, such as 14d',
     show: exactTime,
     parse: absence,
   },

@@ -12,7 +12,7 @@ export const rendezvousKeys = {
   rendezvous: {
     atOnce: true,
     fallback: 'off',
-    explain: `connect to members in other homes without an open port: \`off\`, \`public\`, or bootstrap nodes of your choice as HOST:PORT,HOST:PORT. With \`public\`, ${disclosureOf('public')}`,
+    explain: `connect to members on other networks without an open port: \`off\`, \`public\`, or bootstrap nodes of your choice as HOST:PORT,HOST:PORT. With \`public\`, ${disclosureOf('public')}`,
     parse: (value: unknown): string => {
       const text = Array.isArray(value) && value.every((node) => typeof node === 'string') ? value.join() : value
       const setting = typeof text !== 'string' ? undefined : text.toLowerCase() === 'off' ? 'off' : parseNodes(text)

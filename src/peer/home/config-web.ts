@@ -39,7 +39,7 @@ export const webKeys = {
   'links.home': {
     atOnce: true,
     fallback: '',
-    explain: 'HOST:PORT at which links are served to the home network, such as 0.0.0.0:8103; empty: off',
+    explain: 'HOST:PORT at which links are served to the local network, such as 0.0.0.0:8103; empty: off',
     parse: listener(8103),
   },
 } as const

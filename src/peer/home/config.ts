@@ -287,7 +287,7 @@ export const configKeys: KeyDocs = {
   'repair.rate': {
     atOnce: true,
     fallback: 0,
-    explain: 'bytes per second at which this machine fetches replicas, such as 20MB; 0 is no limit',
+    explain: 'bytes per second at which this machine downloads the copies that it stores for the cluster, such as 20MB; 0 is no limit',
     show: exactSize,
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
   },
@@ -340,7 +340,7 @@ export async function readSettings(home: Home): Promise<Partial<Config>> {
     throw new NodeError('CONFIG_INVALID', `${where} must hold a JSON object`)
   const { version, ...settings } = file as Record<string, unknown>
   if (typeof version === 'number' && version > fileVersion)
-    throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; use that one, or a newer one still`)
+    throw new NodeError('HOME_INVALID', `${where} was written by a newer potluck; update potluck on this machine`)
   const parsed = Object.entries(settings).map(([key, value]) => [key, parseSetting(key, value, where)])
   return Object.fromEntries(parsed) as Partial<Config>
 }

@@ -76,7 +76,7 @@ export class Home {
       await makeFolders(this.path, { mode: 0o700 })
       if (!platform.hasModes && (await readdir(this.path)).length === 0) await restrictToUser(this.path, 'directory')
     } catch (error) {
-      throw new NodeError('HOME_INVALID', `the home ${this.path} cannot be made: ${sentenceOf(error)}`, {
+      throw new NodeError('HOME_INVALID', `the home directory ${this.path} cannot be created: ${sentenceOf(error)}`, {
         cause: error,
       })
     }

@@ -187,5 +187,5 @@ function parseHolder(text = ''): Holder | undefined {
 function describeHolder({ pid, host }: Holder, path: string): string {
   return host === hostname()
     ? `process ${pid}`
-    : `process ${pid} of the machine ${host}; if that is gone, remove ${path}`
+    : `process ${pid} of the machine ${host}; if that process is no longer running, remove ${path}`
 }

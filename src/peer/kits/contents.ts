@@ -72,17 +72,17 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
     folders: found.map((folder, at) => ({ ...folder, directory: directories[at]! })),
     trash: trash.map((folder, at) => ({ ...folder, directory: directories[found.length + at]! })),
     problems: [
-      ...(isLockedOnly && found.length === 0 ? ['the holders that answered have no locked states'] : []),
+      ...(isLockedOnly && found.length === 0 ? ['the machines that answered have no locked content'] : []),
       ...absent.map(
         (name) =>
-          `${name}: the holders that answered have ${withLocks.has(name) ? 'only locked states, which need --at' : 'nothing of it'}`,
+          `${name}: the machines that answered have ${withLocks.has(name) ? 'only locked states of this folder; restore one with --at' : 'no data of this folder'}`,
       ),
       ...(owed > 0
         ? [`the kit has no key for ${owed === 1 ? 'a newer private folder' : `${owed} newer private folders`}`]
         : []),
       ...(found.length + absent.length + owed === 0 && locked.length > 0
         ? [
-            'it opens none of the private folders that the holders have; a kit that is made on one of their readers does',
+            'the kit opens none of the private folders on the machines that answered; use a kit made on a machine that can read them',
           ]
         : []),
     ],
@@ -125,10 +125,10 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
   const isPartial = lacking > 0 || (records.hasFiles && wanted.size === 0)
   const problems: [boolean, string][] = [
     [isLocked || records.hasLockedSettings || records.ungrouped.some(({ root }) => !root), lockedText],
-    [isPartial, 'the holders that answered do not have all of it'],
+    [isPartial, 'the machines that answered do not have the whole folder'],
     [
       ranked[0]?.holding.hasGaps === true,
-      "some of its files or earlier versions are on no machine, as 'potluck folder status' shows; the rest would come back",
+      "some of its files or earlier versions are on no machine, as 'potluck folder status' shows; the rest would be restored",
     ],
   ]
   return {

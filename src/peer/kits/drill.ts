@@ -48,14 +48,14 @@ export function problemsWithout(all: Contents, left: Contents | undefined, own: 
   if (anyway.length > 0 || all.folders.length === 0) return anyway
   if (!left)
     return [
-      "it reaches only machines that would be lost with this one. If a holder elsewhere is off, start it; if it has moved or joined since, make a new kit with 'potluck kit create'; otherwise add one with 'potluck invite --role storage --zone NAME'",
+      "the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with 'potluck kit create'; otherwise add a machine with 'potluck invite --role storage --zone NAME'",
     ]
   const unknown = all.folders.filter(({ id }) => !left.folders.some((one) => one.id === id))
   const behind = left.folders.filter((folder) => !folder.problem && isBehind(folder, own))
   return [
     ...ofFolders(left),
     ...left.problems,
-    ...behind.map(({ name }) => `${name}: its latest changes have not reached the holders; run 'potluck wait' first`),
-    ...unknown.map(({ name }) => `${name}: no holder knows it`),
+    ...behind.map(({ name }) => `${name}: its latest changes have not reached the other machines; run 'potluck wait' first`),
+    ...unknown.map(({ name }) => `${name}: no machine that answered knows this folder`),
   ].map((problem) => `without the machines that would be lost with this one, ${problem}`)
 }

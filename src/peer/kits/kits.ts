@@ -55,7 +55,7 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   const { ledger } = online.components
   await requireUpgraded(online, { signal })
   if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
-    throw new NodeError('REQUEST_INVALID', `a cluster has at most ${kitsMax} kits; 'potluck kit revoke' ends one`)
+    throw new NodeError('REQUEST_INVALID', `a cluster has at most ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`)
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
@@ -117,7 +117,7 @@ function needsConfirming({ components }: Online, kit: Kit): boolean {
   if (awaitedHere(components, kit).length > 0 || awaited(components, kit).length === 0) return true
   throw new CoreError(
     'ROLE_REFUSED',
-    'this machine reads none of the folders for which the kit needs keys; confirm it on one of their readers',
+    'this machine reads none of the folders for which the kit needs keys; confirm the kit on a machine that can read them',
   )
 }
 

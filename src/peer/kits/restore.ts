@@ -58,7 +58,7 @@ async function visit(
     clock,
     signal,
   }
-  onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'asking the holders' })
+  onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'contacting the machines that store the folders' })
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
     if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
       error.message +=
@@ -97,7 +97,7 @@ export async function checkKit(
   // Without an off-site copy, all remaining machines could be lost together.
   for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
-  const advice = `it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`
+  const advice = `the kit gets no new keys until you run 'potluck kit confirm ${id}' on a machine that can still read the folders`
   if (problems.length > 0)
     throw new FoldersError(
       'RECOVERY_INCOMPLETE',
@@ -129,7 +129,7 @@ function trashIn(trash: readonly KitFolder[]): Pick<KitRestored, 'trash'> {
 
 function silenceIn({ holders }: Survey): string[] {
   const silent = silentAddresses(holders)
-  return silent.length > 0 ? [`no answer at ${silent.join(', ')}, where the rest may be`] : []
+  return silent.length > 0 ? [`no answer at ${silent.join(', ')}, where the missing data may be`] : []
 }
 
 /** The folders that this machine knows, and that the kit does not bring back. */
@@ -147,7 +147,7 @@ async function uncoveredBy(
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
 export async function restoreKit(deps: KitsDeps, typed: string, path: string, options: Options): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
-  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'say into which directory')
+  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   requireFlag('trash', options.trash)
   const parent = await placeOf(path)
@@ -186,7 +186,7 @@ export async function restoreKit(deps: KitsDeps, typed: string, path: string, op
     restored.length > 0 ? restored.flatMap((one) => [recoveredText(one), ...leftOutTexts(one)]).join('; ') : 'nothing'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
-    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run it again once that is fixed, or with another holder in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,
+    `the restore is incomplete: ${[...problems, ...silenceIn(survey)].join('; ')}. Restored: ${came}. Run the command again once that is fixed, or with another machine in --from; it adds what is missing${left.trash ? `. ${trashText(left.trash)}` : ''}`,
   )
 }
 

@@ -85,7 +85,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      'this key has no address that can be used; give its lines after the dot too, or name a holder with --from HOST',
+      'this key has no address that can be used; give its lines after the dot too, or name a machine that stores the folders with --from HOST',
     )
   const asked = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(
@@ -128,7 +128,7 @@ class RevokedError extends FoldersError {
   }
 }
 
-const foreignText = 'it does not know this kit'
+const foreignText = 'that machine does not know this kit'
 
 function kitIn({ kits }: State, { id }: KitKey): Kit | undefined {
   return kits.entries().find(([statement]) => kitIdOf(statement) === id)?.[1]
@@ -145,7 +145,7 @@ async function readAnswer(
   // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders.
   const explained = (error: unknown): never => {
     if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
-    const why = `it knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that gives no space cannot`
+    const why = `that machine knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that offers no storage space cannot list them`
     throw new NetError('DIAL_FAILED', why, { retryable: true })
   }
   for (let frame = await next(); frame.kind !== 'end'; frame = await next().catch(explained)) {
@@ -174,7 +174,7 @@ function unanswered(failures: readonly unknown[], holders: readonly KitHolder[])
   return failures.some((error) => whyOf(error) === foreignText)
     ? new FoldersError(
         'RECOVERY_REFUSED',
-        `no machine that answered knows this kit: it belongs to another cluster, they have been off since it was made, or that is not the port on which a peer listens, which is 4101 by default (${list}). Name another holder with --from`,
+        `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,
       )
-    : new NetError('DIAL_FAILED', `no holder could be asked (${list}). Name one with --from HOST`, { retryable: true })
+    : new NetError('DIAL_FAILED', `no machine that stores the folders could be reached (${list}). Name one with --from HOST`, { retryable: true })
 }

@@ -36,7 +36,7 @@ export async function connectToAny(
 }
 
 const outdated =
-  "the machines in this line refuse it: the secret of their cluster was replaced since; ask for a new line of 'potluck invite'"
+  "the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with 'potluck invite' on one of them"
 
 const unreached =
-  'joined, but none of the addresses in the line answers now; is the other peer running, and can this machine reach it?'
+  'joined, but none of the addresses in the invite answers now; is the other peer running, and can this machine reach it?'

@@ -36,7 +36,7 @@ export function answerTries(deps: TryDeps): AnswerCall {
   return async (request, _from, { signal }) => {
     const { urls, answer } = questions.decode(request)
     if (running >= nodeLimits.linkTriesAtATime)
-      throw new NodeError('REQUEST_INVALID', 'this machine tries enough links now')
+      throw new NodeError('REQUEST_INVALID', 'this machine is already testing too many links; try again later')
     running++
     try {
       return answers.encode(await Promise.all(urls.map((url) => respondsWith(deps, url, answer, signal))))

@@ -31,7 +31,7 @@ export function requireMember<T extends Pick<Components, 'members'>>(components:
   if (standing === 'none')
     throw new NodeError(
       'NO_MEMBER',
-      'only a member of a cluster can do this: a hub relays and keeps nothing, an open network has no members',
+      'only a member of a cluster can do this; this peer is a hub, which only relays, or is in the open network, which has no members',
     )
   if (standing === 'forgotten') throw new NodeError('NO_MEMBER', components.members.status())
   return components
@@ -171,7 +171,7 @@ async function handOff(
           awaited ??
           (pins.orphansHere().length > 0
             ? "(waits until 'potluck pin orphans' lists none)"
-            : 'to its new holders, which must prove it'),
+            : 'to other machines, and verifying their copies'),
       })
     await sleep(clock, times.drainPollMs, signal)
   }
@@ -190,8 +190,8 @@ function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[])
   throw new NodeError(
     'NO_HEIR',
     heirs.length === 0
-      ? 'no other member gives any space, so nobody can take over what this peer keeps; to end it for good, stop it and delete its home'
-      : `none of the members that could take over what this peer keeps is alive now; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
+      ? 'no other member offers storage space, so no machine can take over the data of this peer; to discard this peer and its data for good, stop it and delete its home directory'
+      : `none of the members that could take over the data of this peer is online; try again when ${heirs.map(({ peer }) => peer).join(' or ')} is back`,
     { retryable: heirs.length > 0 },
   )
 }
@@ -206,11 +206,11 @@ export async function forgetMember(
   const peer = admittedNamed(components, machines.names, given)
   const member = members.member(peer)
   if (peer === members.self)
-    throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: 'potluck leave' is the way out")
+    throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: run 'potluck leave' to leave the cluster")
   if (member?.state === 'joined' && member.liveness === 'alive')
     throw new NodeError(
       'REQUEST_INVALID',
-      `${member.peer} is alive: run 'potluck leave' there, so that it hands off what it holds`,
+      `${member.peer} is online: run 'potluck leave' there, so that it first moves its copies to other machines`,
     )
   if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
@@ -245,7 +245,7 @@ function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[],
   if (older.length < 2 || endMs <= nowMs) return
   throw new NodeError(
     'REQUEST_INVALID',
-    `${older.join(' and ')} run an older potluck and would lose each other if the secret were replaced again now: update them first, or wait until ${new Date(endMs).toISOString().slice(0, 16)}Z`,
+    `${older.join(' and ')} run an older potluck and could not connect to each other if the secret were replaced again now: update them first, or wait until ${new Date(endMs).toISOString().slice(0, 16)}Z`,
   )
 }
 
@@ -279,7 +279,7 @@ export function memberNamed(members: Components['members'], names: MachineNames,
   if (member && known.length === 1) return member
   if (member) {
     const peers = known.map(({ peer }) => peer).join(' and ')
-    throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': say which, ${peers}`)
+    throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': use one of their IDs, ${peers}`)
   }
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
@@ -297,7 +297,7 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   if (members.standing !== 'member' || others.length === 0) return false
   throw new NodeError(
     'IN_CLUSTER',
-    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: 'potluck leave' first, or use another --home`,
+    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: run 'potluck leave' first, or use another --home`,
   )
 }
 

@@ -112,7 +112,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     if (this.#online) return this.#online
     if (this.#failure === undefined)
       throw new NodeError('NO_PEER', "no peer is running: start one with 'potluck start'")
-    throw new NodeError('NO_PEER', `this peer is offline, and tries again: ${this.#failure}`, { retryable: true })
+    throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, { retryable: true })
   }
 
   async open(config = this.#config): Promise<void> {
@@ -385,7 +385,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     } catch (error) {
       this.#reopen = reopen
       const why = sentenceOf(error)
-      if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and tries again: ${why}`)
+      if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and keeps trying to go online: ${why}`)
       this.#failure = why
       void this.#tryAgain().catch(() => {})
     }

@@ -38,6 +38,6 @@ export function missingAdmission({ members, ledger }: Components): Trouble | und
   const what =
     ledger.standingOf(members.self) === 'left'
       ? 'this machine has left its cluster, and is not admitted any more'
-      : 'this machine is not admitted to its cluster: no admin has signed its admission, or that was overruled'
-  return { what, mend: "ask an admin for a new invite, and run 'potluck join LINE'" }
+      : 'this machine is not admitted to its cluster: no admin has signed its admission, or the admission was overruled'
+  return { what, mend: "ask an admin for a new invite, and run 'potluck join INVITE'" }
 }

@@ -25,7 +25,7 @@ export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): 
   if (found.length === 0) return
   throw new NodeError(
     'IN_CLUSTER',
-    `this invite is for a storage machine, which could no longer read the ${found.join(' and ')} in this home; join with a new directory as --home`,
+    `this invite is for a storage machine, which could no longer read the ${found.join(' and ')} in this home directory; join with a new directory as --home`,
   )
 }
 

@@ -135,14 +135,14 @@ function unreached(errors: unknown[]): NodeError {
 }
 
 export function refused(refusal: Refusal): NodeError {
-  return new NodeError('INVITE_REFUSED', `${sentences[refusal]}; ask an admin for a new one`)
+  return new NodeError('INVITE_REFUSED', `${sentences[refusal]}; ask an admin for a new invite`)
 }
 
 const sentences: Record<Refusal, string> = {
-  unknown: 'the machine at the address in this invite does not know it',
+  unknown: 'the machine at the address in this invite does not recognize the invite',
   expired: 'this invite has expired',
   used: 'this invite was for one use, and has been used',
-  rotated: 'this invite ended when the cluster secret was replaced',
+  rotated: 'this invite was revoked when the cluster secret was replaced',
   'no admin': 'the machine that issued this invite is no longer an admin',
   forgotten: 'this invite was used by a machine that has been forgotten since',
   storage: 'this invite grants private folders, which a storage machine must not read',

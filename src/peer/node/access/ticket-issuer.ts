@@ -86,7 +86,7 @@ export class TicketIssuer implements AsyncDisposable {
     return await this.#inTurn(async () => {
       await this.#store.prune(this.#state)
       if (this.#store.count >= ticketLimits.storedMax)
-        throw new NodeError('REQUEST_INVALID', "this machine has too many open invites; 'potluck rotate' ends them")
+        throw new NodeError('REQUEST_INVALID', "this machine has too many open invites; 'potluck rotate' revokes them")
       const [token, { generation, current }] = [random.bytes(tokenBytes), this.#secrets]
       const unused = { usedBy: undefined, isAssigned: false }
       await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })
@@ -183,7 +183,7 @@ export class TicketIssuer implements AsyncDisposable {
       const grant = { kind: 'access', folder, peer, level: 'write' } as const
       await ledger.record(() => (writes(members.self) && !writes(peer) ? grant : undefined), { isPushed: false })
       if (writes(members.self)) await keys.handOut(folder)
-      else log.warn(`${folder} was not granted to ${peer}, because this machine no longer writes it`)
+      else log.warn(`${folder} was not granted to ${peer}, because this machine no longer has write access to it`)
     }
     await ledger.links?.push()
   }
