@@ -57,7 +57,7 @@ export class BlocksSupplier implements Supplier {
       while (!(await reader.atEnd())) {
         const size = await reader.varint()
         const asked = this.#requests[this.#answered++]
-        if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent what nobody asked for')
+        if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent data that was not requested')
         const { question, cid } = asked
         if (this.#answered > 1024) this.#forgetAnswered()
         if (size > limits.blockBytesMax + 1)

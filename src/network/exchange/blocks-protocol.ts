@@ -44,7 +44,7 @@ export function encodeQuestion(question: Question, cids: CID[]): Uint8Array {
  */
 export function decodeQuestion(frame: Uint8Array): { question: Question; cids: Iterable<CID> } {
   const question = (Object.keys(kinds) as Question[]).find((name) => kinds[name] === frame[0])
-  if (!question) throw new ExchangeError('PEER_BROKEN', 'the peer asked in a way that nobody understands')
+  if (!question) throw new ExchangeError('PEER_BROKEN', 'the peer sent a malformed request')
   return { question, cids: cidsIn(frame.subarray(1)) }
 }
 

@@ -37,14 +37,14 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
   const nobody = lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
   const who = found === 0 ? nobody : `of ${found} providers ${told.join(' and ')}`
   const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
-  const kept = report.blocks > 0 ? ` ${blocks} came and are kept: the same command goes on from there.` : ''
-  const why = `nobody that can be reached has ${cid}: ${who}.${kept} Is the peer that has it running and connected ('potluck peers')?`
+  const kept = report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
+  const why = `no reachable peer supplied ${cid}: ${who}.${kept} Is the peer that has it running and connected ('potluck peers')?`
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }
 
 /** The progress note of a stalled fetch: the number of suppliers or the last one lost, and the time remaining. */
 export function waiting({ found, lost, leftMs }: { found: number; lost: string | undefined; leftMs: number }): string {
   const left = `giving up in ${formatTime(leftMs)}`
-  if (found > 0) return `${found} found, nothing comes, ${left}`
-  return lost ? `lost ${lost}; looking for others, ${left}` : `nobody found yet, ${left}`
+  if (found > 0) return `${found} found, but no data is arriving, ${left}`
+  return lost ? `lost ${lost}; looking for others, ${left}` : `no provider found yet, ${left}`
 }

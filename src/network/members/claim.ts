@@ -146,5 +146,5 @@ export function idOf(bytes: Uint8Array): string {
 }
 
 function refuse(what: string): MembersError {
-  return new MembersError('CLAIM_INVALID', `somebody's claim to be a member has ${what}; it was dropped`)
+  return new MembersError('CLAIM_INVALID', `a peer's membership entry has ${what}; it was dropped`)
 }

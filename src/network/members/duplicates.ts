@@ -21,7 +21,7 @@ export class Duplicates {
     this.#outbidAtMs.push(nowMs)
     if (this.#outbidAtMs.length < memberLimits.outbidsMax) return { claims: true, isNews: false }
     const isNews = this.duplicate(nowMs) === undefined
-    const place = `zone ${claim.zone}, ${claim.addresses[0] ?? 'no address'}`
+    const place = `zone '${claim.zone}', ${claim.addresses[0] ?? 'no address'}`
     this.#duplicate = { place, untilMs: nowMs + 2 * memberTimes.outbidWithinMs }
     // Outbid one last time, so that the duplicate reaches the threshold too.
     return { claims: true, isNews }

@@ -249,9 +249,9 @@ export class Handshakes extends WakeableWorker {
 }
 
 function notJoined(): MembersError {
-  return new MembersError('NOT_JOINED', 'this peer is no member of a cluster')
+  return new MembersError('NOT_JOINED', 'this peer is not a member of a cluster')
 }
 
 function notProven(peer: PeerId): MembersError {
-  return new MembersError('NOT_PROVEN', `${peer} does not hold the secret of this cluster; join it with an invite line`)
+  return new MembersError('NOT_PROVEN', `${peer} does not hold the secret of this cluster; join it with an invite`)
 }

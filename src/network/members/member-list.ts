@@ -76,7 +76,7 @@ export class MemberList {
       try {
         entries.push(this.#verified(decodeEntry(bytes)))
       } catch (error) {
-        log.warn(`what was kept of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
+        log.warn(`the stored entry of member ${key.slice(prefix.length)} is damaged: ${sentenceOf(error)}`)
       }
     }
     this.#ids = undefined
@@ -218,10 +218,10 @@ export class MemberList {
   async forget(peer: PeerId): Promise<void> {
     const { signer, table } = this.#deps
     if (peer === signer.self)
-      throw new MembersError('FORGET_SELF', 'a member cannot forget itself: leave the cluster, or forget it elsewhere')
+      throw new MembersError('FORGET_SELF', 'a member cannot forget itself: run \'potluck leave\' here, or \'potluck forget\' on another machine')
     if (this.isForgotten(peer)) return
     if (!this.#entries.has(peer) && !this.#deps.admissions?.standingOf(peer))
-      throw new MembersError('MEMBER_UNKNOWN', `${peer} is no member of this cluster; 'members' lists them`)
+      throw new MembersError('MEMBER_UNKNOWN', `${peer} is not a member of this cluster; 'potluck members' lists the members`)
     if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
@@ -240,7 +240,7 @@ export class MemberList {
   }
 
   async close(): Promise<void> {
-    this.#stop.abort(new Error('this peer stops'))
+    this.#stop.abort(new Error('this peer is stopping'))
     await this.#claimTurns.run(async () => {})
     await this.save()
   }
@@ -305,7 +305,7 @@ export class MemberList {
 
   #verified(entry: Entry): Entry {
     if (isGenuine(this.#deps.signer, entry)) return entry
-    throw new MembersError('CLAIM_INVALID', `what somebody said of ${entry.peer} was not signed by ${entry.author}`)
+    throw new MembersError('CLAIM_INVALID', `a membership entry for ${entry.peer} was not signed by ${entry.author}`)
   }
 
   /** Handles an unknown claim signed with our key: our disk was lost or restored, or a copy of it is in use. */
@@ -316,7 +316,7 @@ export class MemberList {
     const { claims, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
     if (isNews) this.#reportDuplicate()
     if (!claims) return
-    log.info(`this peer has been a member before, as incarnation ${claim.incarnation}: it goes on above that`)
+    log.info(`this peer has been a member before, as incarnation ${claim.incarnation}: continuing with a higher incarnation number`)
     this.#outbidding = claim.incarnation + outbidBy
     this.refute(this.#outbidding)
   }
@@ -334,7 +334,7 @@ export class MemberList {
   #warnFull({ peer }: Entry): void {
     const { log } = this.#deps
     // Warn only once, since the rejected entry keeps arriving.
-    if (!this.#isFull) log.warn(`this cluster has as many members as it can: ${peer} is not taken in; forget lost ones`)
+    if (!this.#isFull) log.warn(`this cluster has reached its member limit, so ${peer} was not added; remove lost machines with 'potluck forget'`)
     this.#isFull = true
   }
 

@@ -60,7 +60,7 @@ export async function openMembers(deps: MembersDeps, options: MembersOptions): P
 
 function checkOptions(zone: string, capacity: number): void {
   if (!isZone(zone))
-    throw new MembersError('ZONE_INVALID', `a zone is 1 to ${limits.zoneBytesMax} bytes of printable text, as 'home'`)
+    throw new MembersError('ZONE_INVALID', `a zone is 1 to ${limits.zoneBytesMax} bytes of printable text, such as 'home'`)
   if (!Number.isSafeInteger(capacity) || capacity < 0)
     throw new MembersError('CAPACITY_INVALID', `a capacity is a whole number of bytes, 0 or more, not ${capacity}`)
 }
@@ -272,7 +272,7 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   async #leave(state: MemberState): Promise<void> {
-    if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'this peer is no member of a cluster')
+    if (!this.#memberList.own) throw new MembersError('NOT_JOINED', 'this peer is not a member of a cluster')
     if (this.#memberList.own.state !== 'left') await this.#memberList.claim({ state })
     await this.#reconcileWithSome()
   }
@@ -286,7 +286,7 @@ export class Members implements Membership, AsyncDisposable {
     const tell = (signal: AbortSignal) =>
       Promise.allSettled(some.map((peer) => this.#reconciling.with(peer, { signal })))
     await withDeadline(this.#deps.clock, memberTimes.leaveNoticeMs, 'telling other members', tell).catch(() =>
-      this.#deps.log.debug('not all members were told at once'),
+      this.#deps.log.debug('some members could not be notified immediately'),
     )
   }
 

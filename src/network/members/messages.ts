@@ -122,5 +122,5 @@ export function sizeOf(one: Rumour): number {
 }
 
 function refuse(what: string): MembersError {
-  return new MembersError('MESSAGE_INVALID', `a peer sent ${what}; its potluck may be of another version`)
+  return new MembersError('MESSAGE_INVALID', `a peer sent ${what}; it may run a different version of potluck`)
 }

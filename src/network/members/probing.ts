@@ -66,7 +66,7 @@ export class Probing implements Worker {
       .claims()
       .filter(({ peer, claim }) => claim !== memberList.own && this.#detector.livenessOf(peer))
     const alive = peers.filter(({ peer }) => this.#detector.livenessOf(peer) === 'alive').length
-    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} alive; ${counted(this.pendingUpdates, 'update')} to pass on`
+    return `${alive} of ${counted(peers.length, 'other member is', 'other members are')} online; ${counted(this.pendingUpdates, 'update')} to pass on`
   }
 
   async step(): Promise<StepResult> {
@@ -140,7 +140,7 @@ export class Probing implements Worker {
     try {
       // Leave time for our answer to reach the requester before its deadline.
       const limitMs = Math.min(withinMs, times.callMs) * 0.8
-      await withDeadline(clock, limitMs, 'a ping for another', () => this.#ping(peer, { limitMs }), this.#until)
+      await withDeadline(clock, limitMs, 'a ping on behalf of another member', () => this.#ping(peer, { limitMs }), this.#until)
       return answers.ask.encode({ isReached: true })
     } catch (error) {
       return answers.ask.encode({ isReached: isAnswer(error) })
@@ -151,7 +151,7 @@ export class Probing implements Worker {
 
   close(): void {
     this.#stopListening?.()
-    this.#stop.abort(new Error('this peer stops'))
+    this.#stop.abort(new Error('this peer is stopping'))
   }
 
   #feed(event: DetectorEvent): void {
@@ -263,7 +263,7 @@ export class Probing implements Worker {
     const { broadcast, log } = this.#deps
     broadcast
       .publish(topic, messages.encode(rumours))
-      .catch((error: unknown) => log.debug(`news of members were not sent: ${sentenceOf(error)}`))
+      .catch((error: unknown) => log.debug(`membership updates were not sent: ${sentenceOf(error)}`))
   }
 }
 

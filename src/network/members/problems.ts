@@ -14,27 +14,27 @@ export function inviteFor(role: string | undefined): string {
 export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; role: string | undefined }): Trouble {
   if (isMet)
     return {
-      what: `${peer} was away while the secret of the cluster was replaced, for too long or too often, and cannot connect`,
+      what: `${peer} cannot connect because its cluster secret is too old: the secret was replaced while that machine was offline`,
       mend: `run '${inviteFor(role)}' here, and 'potluck join LINE' on that machine`,
     }
   return {
-    what: 'this machine is out of its cluster: the secret was replaced while it was away, or it has been shut out, or a machine of another cluster has the address of a member',
-    mend: `run '${inviteFor(role)}' on a machine that is in it, and 'potluck join LINE' here`,
+    what: 'this machine cannot connect to its cluster: the cluster secret was replaced while this machine was offline, or this machine was excluded, or a machine of another cluster has the address of a member',
+    mend: `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join LINE' here`,
   }
 }
 
 /** The problem that a copy of this home directory is running at `place`. */
 export function usedTwice(place: string): Trouble {
   return {
-    what: `a copy of this home runs on another machine (${place}): the cluster treats both as one peer, although they store different data`,
-    mend: "stop one of the two; to keep both, move 'identity.key' out of the home of the one that you stopped, and start it again: it becomes a member of its own, which in a cluster with roles needs a new invite",
+    what: `a copy of this peer's home directory is in use on another machine (${place}): the cluster treats both as one peer, although they store different data`,
+    mend: "stop potluck on one of the two machines; to keep both, move 'identity.key' out of potluck's home directory on that machine and start potluck again: the machine becomes a separate member, which in a cluster with roles needs a new invite",
   }
 }
 
 export function forgotten(by: PeerId | undefined): Trouble {
   return {
     what: `this peer was forgotten by ${by ?? 'an admin'} and is no longer a member`,
-    mend: "'potluck join LINE' brings this machine back as a new one",
+    mend: "to rejoin as a new member, run 'potluck join LINE' with a new invite",
   }
 }
 

@@ -65,7 +65,7 @@ export class Reconciling implements Worker {
 
   // No retry is needed, since the next round picks a member again.
   #failed(peer: PeerId, error: unknown): void {
-    this.#deps.log.debug(`nothing was compared with ${peer}: ${sentenceOf(error)}`)
+    this.#deps.log.debug(`could not compare member lists with ${peer}: ${sentenceOf(error)}`)
   }
 
   /** Compares with one member, both ways. */

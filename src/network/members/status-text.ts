@@ -10,5 +10,5 @@ export function membershipText(self: PeerId, members: readonly Member[]): string
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')
   const alive = others.filter(({ liveness }) => liveness === 'alive').length
   const doing = own?.state === 'leaving' ? 'leaving its cluster' : 'a member of its cluster'
-  return `this peer is ${doing}; ${others.length === 0 ? 'there is no other member' : `${alive} of ${counted(others.length, 'other member is', 'other members are')} alive`}`
+  return `this peer is ${doing}; ${others.length === 0 ? 'there is no other member' : `${alive} of ${counted(others.length, 'other member is', 'other members are')} online`}`
 }

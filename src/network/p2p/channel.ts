@@ -276,12 +276,12 @@ export class StreamChannel implements Channel {
 }
 
 function notTaken(): CoreError {
-  const why = `the other side has taken next to nothing for ${formatTime(times.stallMs)}`
+  const why = `the other side has read almost no data for ${formatTime(times.stallMs)}`
   return new CoreError('NOT_TAKEN', why, { retryable: true })
 }
 
 function connectionLost(): NetError {
-  return new NetError('STREAM_BROKEN', 'the connection closed in the middle', { retryable: true })
+  return new NetError('STREAM_BROKEN', 'the connection closed during the transfer', { retryable: true })
 }
 
 function broken(cause: unknown): NetError {

@@ -10,7 +10,7 @@ const plainReasons: Record<string, string> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: untrusted,
   EPROTO: 'the TLS handshake failed: that port may have no TLS, or no certificate for this name',
-  ECONNREFUSED: 'nobody listens there (connection refused)',
+  ECONNREFUSED: 'nothing is listening at that address (connection refused)',
   ECONNRESET: 'the other side hung up',
   EHOSTUNREACH: 'there is no route to that host',
   ENETUNREACH: 'there is no route to that network',
@@ -24,9 +24,9 @@ const plainReasons: Record<string, string> = {
 const namedReasons: Record<string, string> = {
   TimeoutError: 'no answer in time',
   AbortError: 'no answer in time',
-  NoValidAddressesError: 'no address is known at which it could be dialed',
-  NotFoundError: 'no address is known at which it could be dialed',
-  LimitedConnectionError: 'it is reached only through a relay of strangers, which lets too little through for this',
+  NoValidAddressesError: 'no usable address is known for that peer',
+  NotFoundError: 'no usable address is known for that peer',
+  LimitedConnectionError: 'that peer is reachable only through a public relay, whose limits are too low for this operation',
   ConnectionDeniedError: 'it accepts no more connections now',
 }
 
@@ -41,14 +41,14 @@ export function dialFailure(error: unknown, target: string): NetError {
   if (otherNetwork)
     return new NetError(
       'OTHER_NETWORK',
-      `${target}: this peer is of another private network (or of none): its invite line is needed`,
+      `${target}: that peer belongs to another private network (or to none); joining its network requires its invite`,
       { cause: error },
     )
-  const shown = [...new Set(reasons)].slice(0, 3).join('; ') || 'no address is known at which it could be dialed'
+  const shown = [...new Set(reasons)].slice(0, 3).join('; ') || 'no usable address is known for that peer'
   return new NetError('DIAL_FAILED', `could not connect to ${target}: ${shown}`, { retryable: true, cause: error })
 }
 
-const otherNetworkReason = 'it is of another private network, or of none'
+const otherNetworkReason = 'that peer belongs to another private network, or to none'
 const anotherPeer = 'another peer answers there (its PeerId is different)'
 const itself = 'that is this peer itself'
 /** Reasons that say nothing about this peer: nobody answers at the address, or somebody else. */
@@ -70,7 +70,7 @@ function dialReason(error: unknown): string {
 function handshakeReason(message: string): string {
   if (/abort|timed? ?out/i.test(message)) return 'no answer in time'
   if (/decrypt|tag|cipher/i.test(message)) return otherNetworkReason
-  return 'what answers there is no libp2p peer, or it hung up'
+  return 'the program at that address is not a libp2p peer, or it closed the connection'
 }
 
 function flatten(error: unknown): unknown[] {

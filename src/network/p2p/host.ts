@@ -218,7 +218,7 @@ async function startNode({ node, components, webSocket }: Node, listen: string[]
   if (unserved)
     throw new NetError(
       'LISTEN_FAILED',
-      `could not listen on ${unserved}: potluck listens on IP addresses and TCP ports alone, optionally with /ws or /tls/ws`,
+      `could not listen on ${unserved}: potluck listens only on IP addresses with TCP ports, optionally with /ws or /tls/ws`,
     )
   const ports = listen.map((text) => /^.*\/tcp\/[1-9]\d*/.exec(text)?.[0])
   const twice = ports.find((port, at) => port && listen[ports.indexOf(port)] !== listen[at])
@@ -308,7 +308,7 @@ async function addressesInDht(node: Libp2p, id: ReturnType<typeof libp2pPeerId>,
 function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
   for (const connection of node.getConnections())
     if (!kept.has(remotePeerOf(connection)))
-      connection.abort(new NetError('OTHER_NETWORK', 'this peer was shut out of the cluster'))
+      connection.abort(new NetError('OTHER_NETWORK', 'this peer was excluded from the cluster'))
 }
 
 interface LocalParts extends Pick<Node, 'node' | 'ownCopy'> {
@@ -371,7 +371,7 @@ function startAutoDialer(
     (peers) => {
       for (const { id } of peers) found(id, [])
     },
-    (error) => log.warn(`the peers known from before could not be read: ${sentenceOf(error)}`),
+    (error) => log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
   )
 }
 
@@ -382,5 +382,5 @@ async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(() => {})
   await Promise.race([stopping, givenUp]).catch((error) => log.debug(`stopping the network: ${sentenceOf(error)}`))
   limit.abort()
-  for (const connection of node.getConnections()) connection.abort(new Error('this peer stops'))
+  for (const connection of node.getConnections()) connection.abort(new Error('this peer is stopping'))
 }

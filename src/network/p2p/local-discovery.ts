@@ -92,7 +92,7 @@ export class LocalDiscovery implements Worker, Disposable {
     const links = Array.from(this.#links.values(), ({ key, failure }) =>
       failure ? `${key}, which fails: ${failure}` : key,
     )
-    return links.length > 0 ? `asks over ${links.join('; ')}` : 'has no network to ask'
+    return links.length > 0 ? `searching on ${links.join('; ')}` : 'no local network is available'
   }
 
   async step(): Promise<StepResult> {

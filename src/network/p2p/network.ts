@@ -124,7 +124,7 @@ export class Libp2pNetwork implements Network {
     if (peer === this.self) {
       const isCopy = (await this.#ownCopy?.ask(address, options.signal)) === 'copy'
       const whose = isCopy
-        ? "answers as this peer itself: a copy of this home runs there; 'potluck doctor' says more"
+        ? "answers as this peer itself: a copy of this peer's home directory is in use there; 'potluck doctor' says more"
         : 'is the address of this peer itself'
       throw new NetError('DIAL_FAILED', `${target} ${whose}`)
     }
@@ -329,7 +329,7 @@ export class Libp2pNetwork implements Network {
   #expectIdentity(connection: Connection): void {
     const cancel = this.#clock.timer(networkTimes.identifyMs + networkTimes.identifySlackMs, () => {
       if (!this.#identified.has(remotePeerOf(connection)))
-        connection.abort(new NetError('STREAM_BROKEN', 'it did not say what it speaks'))
+        connection.abort(new NetError('STREAM_BROKEN', 'the remote peer did not report its protocols in time'))
     })
     connection.addEventListener('close', cancel)
   }
@@ -346,6 +346,6 @@ export class Libp2pNetwork implements Network {
 }
 
 function hungUp(peer: string): NetError {
-  const why = 'it may be of a cluster whose secret was replaced, and a new invite line is needed then'
+  const why = 'its cluster secret may have been replaced, in which case you need a new invite'
   return new NetError('HUNG_UP', `${peer} hung up right after the handshake: ${why}`, { retryable: true })
 }

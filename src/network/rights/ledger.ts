@@ -231,8 +231,8 @@ const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
   'last writer':
     "this is the last machine that can write to the folder; run 'potluck folder grant' for another one first",
   outranked: "only an admin can reduce an admin's access to a folder",
-  'no kit': 'there is no such kit',
-  'no maker': "only an admin or the machine that made a kit can revoke it; 'potluck members' shows the admins",
-  'unknown parent': 'it follows a statement that is not known here',
-  'too many': 'this machine has made as many changes to rights as it can',
+  'no kit': 'there is no such recovery kit',
+  'no maker': "only an admin or the machine that made a recovery kit can revoke it; 'potluck members' shows the admins",
+  'unknown parent': 'this change to access rights depends on an earlier change that this machine has not received',
+  'too many': 'this machine has reached its limit of changes to roles and access rights',
 }

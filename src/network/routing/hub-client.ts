@@ -104,12 +104,12 @@ function refusal({ status, headers }: Response): RoutingError {
   const to = headers.get('location')?.slice(0, 120)
   if (status === 401 || status === 403)
     return failed(
-      "refuses this peer: it is of another cluster, or its secret was replaced and it needs a new 'invite --hub' line",
+      "refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and the hub needs a new invite from 'potluck invite --hub'",
     )
-  if (status === 429) return failed('wants to be asked less often')
+  if (status === 429) return failed('is limiting the rate of requests; try again later')
   if (status >= 300 && status < 400)
     return failed(`has moved${to ? ` to ${to}` : ''}: set that as its URL if you trust it`)
-  if (status >= 500) return failed(`has a trouble of its own (status ${status})`)
+  if (status >= 500) return failed(`reports a server error (status ${status})`)
   return garbage(`it answers with status ${status}`)
 }
 

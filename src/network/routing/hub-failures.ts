@@ -15,7 +15,7 @@ const certificates: Record<string, string> = {
 }
 
 const others: Record<string, string> = {
-  ECONNREFUSED: 'nobody listens there; is the hub running, and the port right?',
+  ECONNREFUSED: 'connection refused; check that the hub is running and the port is correct',
   ECONNRESET: 'it hung up',
   EHOSTUNREACH: 'there is no route to that machine',
   ENETUNREACH: 'there is no route to that machine',

@@ -29,7 +29,7 @@ export async function* recordLines(pieces: AsyncIterable<Uint8Array>): AsyncGene
     const lines = (rest + decoder.decode(piece, { stream: true })).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) if (line.trim() !== '') yield parseLine(line)
-    if (rest.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends a record without end')
+    if (rest.length > routingLimits.hubRecordCharactersMax) throw garbage('it sends an unterminated record')
   }
   if (rest.trim() !== '') yield parseLine(rest)
 }

@@ -104,7 +104,7 @@ export class Ipns extends WakeableWorker {
     return this.#turns.run(async (): Promise<Publication> => {
       const known = await this.#newest(this.#deps.signer.self, { signal }).catch((error) => {
         signal?.throwIfAborted()
-        this.#deps.log.debug(`publishing without a look at what the DHT has: ${sentenceOf(error)}`)
+        this.#deps.log.debug(`publishing without checking the current record in the DHT: ${sentenceOf(error)}`)
         return undefined
       })
       // Both may be missing: then this is the first record of the name.
@@ -127,7 +127,7 @@ export class Ipns extends WakeableWorker {
     const record = await this.#newest(peer, { signal })
     if (record) return record
     const alone = this.#deps.dht.size() === 0 ? ', and no other peer is reachable to ask' : ''
-    const why = `nobody has a record of /ipns/${formatIpnsName(peer)}${alone}: its publisher may have been away for too long`
+    const why = `no record was found for /ipns/${formatIpnsName(peer)}${alone}: its publisher may have been offline for too long`
     throw new RoutingError('IPNS_NOT_FOUND', why, { retryable: true })
   }
 

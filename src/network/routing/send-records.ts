@@ -60,7 +60,7 @@ export async function sendProviderRecords(
       for (const root of roots) reached.get(root)!.push(tag)
     } catch (error) {
       signal.throwIfAborted()
-      log.debug(`${server.peer} was not told of ${keys.length} roots: ${sentenceOf(error)}`)
+      log.debug(`${server.peer} did not receive the announcement of ${keys.length} roots: ${sentenceOf(error)}`)
       failed.push(server)
       told.delete(server.peer)
     }

@@ -63,7 +63,7 @@ export class Door {
     )
     if (first !== greeting[0]) return false
     this.#serve(socket).catch((error) => {
-      this.#deps.log.debug(`a visitor from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`a non-member connection from ${socket.remoteAddr} was dropped: ${sentenceOf(error)}`)
       socket.abort(error)
     })
     return true

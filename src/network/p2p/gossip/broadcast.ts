@@ -68,7 +68,7 @@ export class GossipBroadcast implements Broadcast {
     if (msg.type !== 'signed') return
     const from = plainPeerId(msg.from)
     const bytes = this.#keyring ? this.#keyring.unseal(msg.topic, from, msg.data) : msg.data
-    if (!bytes) this.#log.debug(`a message of ${from} on '${msg.topic}' was sealed by no member`)
+    if (!bytes) this.#log.debug(`a message of ${from} on '${msg.topic}' was not encrypted with a known cluster key`)
     else this.#listeners.get(msg.topic)?.emit({ from, bytes })
   }
 }

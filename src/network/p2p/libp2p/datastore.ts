@@ -140,7 +140,7 @@ export class TableDatastore extends BaseDatastore {
         [...this.#writing].map(([key, value]) => (value === undefined ? { delete: key } : { put: key, value })),
       )
     } catch (error) {
-      this.#log.warn(`what this peer knows about others could not be written: ${sentenceOf(error)}`)
+      this.#log.warn(`the data about other peers could not be written: ${sentenceOf(error)}`)
     } finally {
       this.#writing = new Map()
     }

@@ -302,6 +302,6 @@ function expectMethods(where: string, part: object | undefined, names: string[])
 function changed(where: string, part: string): NetError {
   return new NetError(
     'LIBP2P_CHANGED',
-    `potluck does not work with the installed version of libp2p ('${part}' of ${where} has changed): install potluck anew with the versions in its package-lock.json ('npm ci'), or adapt src/network/p2p/libp2p/internals.ts`,
+    `potluck does not work with the installed version of libp2p ('${part}' of ${where} has changed): reinstall potluck with the versions in its package-lock.json ('npm ci'), or adapt src/network/p2p/libp2p/internals.ts`,
   )
 }

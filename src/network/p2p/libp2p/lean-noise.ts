@@ -105,7 +105,7 @@ class MessageDecrypter {
   }
 
   #decrypt(): Uint8Array | Uint8ArrayList {
-    if (this.#length < tagBytes) throw new Error('a message of Noise without its tag')
+    if (this.#length < tagBytes) throw new Error('a Noise message has no authentication tag')
     const plain = this.#cipher.decrypt(this.#message)
     for (const piece of this.#spent) free(piece)
     this.#spent = []

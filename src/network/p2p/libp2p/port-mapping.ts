@@ -19,7 +19,7 @@ export function portMapping({ clock, log }: { clock: Clock; log: Log }): (compon
         await start(mapper)
         return mapper
       } catch (error) {
-        log.warn(`no router can be asked for a port: ${sentenceOf(error)}`)
+        log.warn(`could not request a port mapping from a router: ${sentenceOf(error)}`)
         return undefined
       }
     }

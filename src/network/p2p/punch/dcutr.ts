@@ -57,7 +57,7 @@ export async function startPunch(
       failure = error
     }
   }
-  throw new NetError('DIAL_FAILED', `no hole could be punched: ${sentenceOf(failure)}`, { cause: failure })
+  throw new NetError('DIAL_FAILED', `hole punching failed: ${sentenceOf(failure)}`, { cause: failure })
 }
 
 /** The responding side. `channel` is the request's stream. Throws if the stream breaks or no dial succeeds. */

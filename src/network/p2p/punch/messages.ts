@@ -35,7 +35,7 @@ export function decodePunch(bytes: Uint8Array): PunchMessage {
   }
   if (type === types.connect) return { type: 'connect', addresses }
   if (type === types.sync) return { type: 'sync' }
-  throw new NetError('STREAM_BROKEN', 'the other peer sent what is no message of hole punching')
+  throw new NetError('STREAM_BROKEN', 'the other peer sent an invalid hole punching message')
 }
 
 function addressIn(bytes: Uint8Array): Multiaddr[] {

@@ -95,7 +95,7 @@ export class Puncher {
     this.#node.removeEventListener('peer:identify', this.#onIdentify)
     this.#node.removeEventListener('connection:open', this.#onOpen)
     this.#cancelTimer()
-    this.#stop.abort(new NetError('DIAL_FAILED', 'this peer stops'))
+    this.#stop.abort(new NetError('DIAL_FAILED', 'this peer is stopping'))
   }
 
   #onIdentify = ({ detail }: CustomEvent<IdentifyResult>): void => {
@@ -171,7 +171,7 @@ export class Puncher {
       stream.abort(new NetError('DIAL_FAILED', 'not now'))
       return
     }
-    this.#answering.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other side tries anew'))
+    this.#answering.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other side is trying again'))
     this.#starting.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other side leads'))
     const { controller, detach } = linkedController(this.#stop.signal)
     this.#answering.set(peer, controller)
@@ -180,7 +180,7 @@ export class Puncher {
       await answerPunch({ clock: this.#clock, side: this.#side(peer, connection) }, channel, controller)
     } catch (error) {
       channel.abort(error as Error)
-      if (!this.#isDirect(peer)) this.#log.debug(`${peer} asked for a hole, and none was made: ${sentenceOf(error)}`)
+      if (!this.#isDirect(peer)) this.#log.debug(`${peer} requested hole punching, which failed: ${sentenceOf(error)}`)
     } finally {
       detach()
       if (this.#answering.get(peer) === controller) this.#answering.delete(peer)
@@ -231,7 +231,7 @@ export class Puncher {
       const localPort = this.#tcp.portOf(connection)
       if (connection.direct && address && localPort !== undefined && tcpEndpoint(address)) return { address, localPort }
     }
-    throw new NetError('DIAL_FAILED', 'the relay has not told where it sees this peer')
+    throw new NetError('DIAL_FAILED', 'the relay has not reported this peer\'s public address')
   }
 
   async #dialDirectly(peer: PeerId, signal: AbortSignal): Promise<boolean> {

@@ -66,7 +66,7 @@ function reading<T>(read: () => T): T {
   try {
     return read()
   } catch (cause) {
-    throw new NetError('STREAM_BROKEN', 'what came is no message of AutoNAT', { cause })
+    throw new NetError('STREAM_BROKEN', 'received an invalid AutoNAT message', { cause })
   }
 }
 

@@ -94,7 +94,7 @@ function answerOf({ status, found }: { status: number; found: string | undefined
   const observed = found && ipOfAddress(multiaddr(found))
   if (status !== autonatStatus.ok || !found || !observed) throw new NetError('STREAM_BROKEN', 'it did not try')
   const worked = trustedAddresses([found], observed, asked)
-  if (worked.length === 0) throw new NetError('STREAM_BROKEN', 'it names an address that is not of this peer')
+  if (worked.length === 0) throw new NetError('STREAM_BROKEN', 'it names an address that does not belong to this peer')
   return { observed, worked }
 }
 

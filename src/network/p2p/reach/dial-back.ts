@@ -49,7 +49,7 @@ export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> 
     if (!observed && connection.direction === 'inbound' && isWebSocket(connection.remoteAddr))
       return dagCbor.encode({ observed: '0.0.0.0', worked: [], nowMs: deps.clock.nowMs() })
     if (!connection.direct || !observed)
-      throw new NetError('STREAM_BROKEN', 'only a direct connection tells where a peer is')
+      throw new NetError('STREAM_BROKEN', 'a reachability check needs a direct connection')
     const { addresses } = dagCbor.decode<Record<string, unknown>>(request)
     if (!isTexts(addresses)) throw malformed()
     using turn = limiter.tryTake(peer)
@@ -157,5 +157,5 @@ function isTexts(value: unknown): value is string[] {
 }
 
 function malformed(): NetError {
-  return new NetError('STREAM_BROKEN', 'what came is no question or answer about addresses')
+  return new NetError('STREAM_BROKEN', 'received an invalid reachability check message')
 }

@@ -74,7 +74,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
   scope.defer(() => relay.close())
   if (options.alwaysRelay) await relay.serve(true)
   const announce = () =>
-    void deps.announce().catch((error) => log.warn(`addresses were not told: ${sentenceOf(error)}`))
+    void deps.announce().catch((error) => log.warn(`could not announce this peer's addresses: ${sentenceOf(error)}`))
   const overTcp = () => node.getConnections().filter((connection) => !isThroughRendezvous(connection))
   const reachability: Reachability = new Reachability({
     candidates: () => candidatesOf(deps),

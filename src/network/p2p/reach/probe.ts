@@ -30,7 +30,7 @@ export async function probeAddress(
       sendOnce(socket)
       await encrypters.get(protocol)?.secureOutbound(socket, { remotePeer: libp2pPeerId(peer), signal })
     } finally {
-      socket.abort(new NetError('STREAM_BROKEN', 'who answers has been seen'))
+      socket.abort(new NetError('STREAM_BROKEN', 'the remote peer has been identified'))
     }
     return socket
   }

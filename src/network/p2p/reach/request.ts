@@ -38,7 +38,7 @@ export async function serveRequests(
   }
   await registrar.handle(protocol, handle, { maxInboundStreams: 1 })
   return async () => {
-    stop.abort(new NetError('STREAM_BROKEN', 'this peer stops'))
+    stop.abort(new NetError('STREAM_BROKEN', 'this peer is stopping'))
     await registrar.unhandle(protocol)
   }
 }

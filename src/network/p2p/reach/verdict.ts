@@ -101,7 +101,7 @@ export function whyOf(facts: ReachFacts): string {
     return 'no other peer is connected, so it is not known whether others can reach this one'
   if (verdict === 'dialable') {
     if (!succeeded.some(({ observed }) => !isLocalIp(observed)))
-      return 'the peers of its own network reach this peer directly; nobody outside has tried yet'
+      return 'peers on the local network reach this peer directly; access from the internet has not been confirmed'
     return `others reach this peer directly${mapped ? ': the router maps a port to it (UPnP)' : ''}`
   }
   if (facts.byWebSocket) return 'others reach this peer over WebSocket'
@@ -125,16 +125,16 @@ function whyUndialable({ listens, results, mapped }: ReachFacts): string {
   const failed = results.filter(({ worked }) => worked.length === 0).length
   const who = failed === 0 ? 'others' : failed === 1 ? 'a peer that tried' : `${failed} peers that tried`
   const router = mapped ? ' although the router maps a port to it' : ''
-  return `this peer is behind a NAT or a firewall: ${who} could not dial it${router}`
+  return `this peer is behind a NAT or a firewall: ${who} could not connect to it${router}`
 }
 
 function portAdvice({ listens, port }: ReachFacts): string {
-  if (!listens) return "To be dialed directly it needs an address to listen on ('potluck start --listen')"
-  return `To be dialed directly, switch UPnP on in the router, or forward TCP port ${port ?? 4101} to this machine`
+  if (!listens) return "To accept direct connections, this peer needs an address to listen on ('potluck start --listen')"
+  return `To allow direct connections, switch UPnP on in the router, or forward TCP port ${port ?? 4101} to this machine`
 }
 
 function noRelayAdvice(facts: ReachFacts): string {
   if (!facts.private) return `${portAdvice(facts)}; or connect to peers that relay`
   const port = facts.port ?? 4101
-  return `A private cluster without one reachable machine of its own cannot cross NATs: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints the line for it). 'potluck config rendezvous' explains a way without an open port`
+  return `To connect across NAT routers, a private cluster needs one reachable machine: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints its invite). 'potluck config rendezvous' explains a way without an open port`
 }

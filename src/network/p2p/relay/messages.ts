@@ -55,14 +55,14 @@ const fieldNumbers = {
 export function statusName(status: number | undefined): string {
   const names: Record<number, string> = {
     [circuitStatus.reservationRefused]: 'it takes no more reservations',
-    [circuitStatus.resourceLimitExceeded]: 'it relays too much already',
+    [circuitStatus.resourceLimitExceeded]: 'it has reached its relay limit',
     [circuitStatus.permissionDenied]: 'it does not relay for this peer',
     [circuitStatus.connectionFailed]: 'it could not reach that peer',
     [circuitStatus.noReservation]: 'that peer has no reservation there',
-    [circuitStatus.malformedMessage]: 'it did not understand us',
-    [circuitStatus.unexpectedMessage]: 'it did not expect that',
+    [circuitStatus.malformedMessage]: 'it reported a malformed message',
+    [circuitStatus.unexpectedMessage]: 'it reported an unexpected message',
   }
-  return names[status ?? 0] ?? `it answered ${status === undefined ? 'nothing that is known' : `status ${status}`}`
+  return names[status ?? 0] ?? `it answered ${status === undefined ? 'without a known status' : `status ${status}`}`
 }
 
 export function encodeCircuit(kind: 'hop' | 'stop', message: CircuitMessage): Uint8Array {
@@ -102,7 +102,7 @@ export function decodeCircuit(kind: 'hop' | 'stop', bytes: Uint8Array): CircuitM
       else if (number === numbers.status) message.status = value
     }
   } catch (cause) {
-    throw new NetError('CIRCUIT_FAILED', 'what came is no message of a relay', { cause })
+    throw new NetError('CIRCUIT_FAILED', 'received an invalid relay message', { cause })
   }
   return message
 }

@@ -173,7 +173,7 @@ export class Reservations extends WakeableWorker {
       const reply = await withDeadline(clock, networkTimes.circuitMs, `asking the relay ${relay}`, request, options)
       const reservation = acceptReservation(reply, { relay, connection, clock })
       // The connection may have closed while the answer was being read.
-      if (connection.status !== 'open') throw new NetError('CIRCUIT_FAILED', 'it has gone', { retryable: true })
+      if (connection.status !== 'open') throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
       const before = reservations.get(relay)
       reservations.set(relay, reservation)
       this.#refusals.delete(relay)
@@ -213,7 +213,7 @@ export async function requestReservation(connection: Connection, signal: AbortSi
     await hop.write({ type: hopTypes.reserve }, { signal })
     const { status, reservation, limits: most } = await hop.read({ signal })
     if (status !== circuitStatus.ok) throw new NetError('CIRCUIT_FAILED', statusName(status), { retryable: true })
-    if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation without saying which')
+    if (!reservation) throw new NetError('CIRCUIT_FAILED', 'it granted a reservation but sent no details')
     await stream.close({ signal })
     return { ...reservation, isLimited: most !== undefined }
   } catch (error) {
@@ -232,7 +232,7 @@ export function acceptReservation(
   }: { relay: PeerId; connection: Pick<Connection, 'id' | 'remoteAddr' | 'direction'>; clock: Clock },
 ): Reservation {
   const lifeMs = Math.min(expires * 1000 - clock.nowMs(), networkTimes.reservationMostMs)
-  if (lifeMs <= 0) throw new NetError('CIRCUIT_FAILED', 'its reservation has ended already; is its clock right?')
+  if (lifeMs <= 0) throw new NetError('CIRCUIT_FAILED', 'its reservation has already expired; is its clock right?')
   if (lifeMs < networkTimes.reservationLeastMs)
     throw new NetError('CIRCUIT_FAILED', 'the reservation that it granted is too short')
   const believed = relayAddresses(addresses, { relay, connection })

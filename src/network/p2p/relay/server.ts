@@ -228,7 +228,7 @@ export class RelayServer {
       await stop.write({ type: stopTypes.connect, peer: caller, limits: shownLimits(terms) }, { signal })
       const { status } = await stop.read({ signal })
       if (status === circuitStatus.ok) return stop.take()
-      stream.abort(new NetError('CIRCUIT_FAILED', 'not wanted there'))
+      stream.abort(new NetError('CIRCUIT_FAILED', 'the target peer refused the connection'))
     } catch (error) {
       stream.abort(error as Error)
     }
@@ -278,7 +278,7 @@ export class RelayServer {
     if (this.#hasWarned) return
     this.#hasWarned = true
     this.#deps.log.warn(
-      `a relayed transfer from ${sender} was cut off at the limit for strangers; to relay its content, add it to the setting 'relay.peers'`,
+      `a relayed transfer from ${sender} was cut off at the limit for unknown peers; to relay its content, add it to the setting 'relay.peers'`,
     )
   }
 
@@ -320,5 +320,5 @@ function shownLimits({ circuit }: RelayTerms): CircuitMessage['limits'] {
 }
 
 function overLimit(): NetError {
-  return new NetError('CIRCUIT_FAILED', 'a circuit of strangers has reached its limit')
+  return new NetError('CIRCUIT_FAILED', 'a relayed connection between unknown peers has reached its limit')
 }

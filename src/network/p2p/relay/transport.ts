@@ -86,7 +86,7 @@ export class CircuitTransport implements Transport {
   }
 
   async stop(): Promise<void> {
-    this.#stop.abort(new NetError('CIRCUIT_FAILED', 'this peer stops'))
+    this.#stop.abort(new NetError('CIRCUIT_FAILED', 'this peer is stopping'))
     this.reservations.clear()
     await this.#components.registrar.unhandle(stopProtocol)
   }
@@ -101,7 +101,7 @@ export class CircuitTransport implements Transport {
   }
 
   createListener(_options: CreateListenerOptions): Listener {
-    throw new NetError('CIRCUIT_FAILED', 'a relay is no address to listen on')
+    throw new NetError('CIRCUIT_FAILED', 'cannot listen on a relay address')
   }
 
   async dial(address: Multiaddr, options: DialTransportOptions): Promise<Connection> {
@@ -117,7 +117,7 @@ export class CircuitTransport implements Transport {
       await hop.write({ type: hopTypes.connect, peer: libp2pPeerId(peer).toMultihash().bytes }, options)
       const { status, limits: most } = await hop.read(options)
       if (status !== circuitStatus.ok)
-        throw new NetError('CIRCUIT_FAILED', `the relay ${connection.remotePeer} did not help: ${statusName(status)}`)
+        throw new NetError('CIRCUIT_FAILED', `the relay ${connection.remotePeer} did not forward the connection: ${statusName(status)}`)
       const { upgrader } = this.#components
       const circuit = circuitConnection(hop.take(), { remote: address, clock: this.#clock, most })
       return await upgrader.upgradeOutbound(

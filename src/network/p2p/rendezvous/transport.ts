@@ -134,7 +134,7 @@ export class RendezvousTransport implements Transport {
   }
 
   createListener(): Listener {
-    throw new NetError('LISTEN_FAILED', "a rendezvous is no address to listen on; see 'potluck config rendezvous'")
+    throw new NetError('LISTEN_FAILED', "cannot listen on a rendezvous address; see 'potluck config rendezvous'")
   }
 
   /** The attempt continues after the dial times out. libp2p then receives the connection through its upgrader. */

@@ -54,7 +54,7 @@ const renewals = message(
       storage: maybe(peers('list of storage machines')),
     }),
   ),
-  { refuse: (what) => refused(`this is no new key for a hub: it has ${what}`) },
+  { refuse: (what) => refused(`received an invalid key update for a hub: it has ${what}`) },
 )
 
 /** A hub's secrets after a renewal. Throws ROTATION_REFUSED unless the hub trusts `from`. */
@@ -63,9 +63,9 @@ export function renewed(
   { generation, networkKey, members, storage }: Renewal,
   { from, known, nowMs }: { from: PeerId; known: readonly PeerId[]; nowMs: number },
 ): Secrets {
-  if (held.current.kind !== 'hub') throw refused('this peer is no hub: it takes secrets, not keys')
+  if (held.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
   if (!known.includes(from) && !held.previous[0]?.members.includes(from))
-    throw refused(`${from} is not known here; a new line of 'potluck invite --hub' says who is`)
+    throw refused(`${from} is not a member that this hub knows; give the hub a new invite from 'potluck invite --hub'`)
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
   if (generation > held.generation + rotationLimits.generationsAheadMax)
@@ -87,7 +87,7 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
   return network.handle(protocol, { streamsMax: limits.hubStreamsMax }, async (channel) => {
     const read = (signal: AbortSignal) =>
       new ByteReader((options) => channel.read(options)).frame(rotationLimits.hubKeyBytesMax, { signal })
-    const request = await withDeadline(clock, times.askMs, 'hearing of a new key', read)
+    const request = await withDeadline(clock, times.askMs, 'receiving a new key', read)
     const held = secrets()
     if (!request || !held) return
     const next = renewed(held, renewals.decode(request), { from: channel.peer, known, nowMs: clock.nowMs() })
@@ -170,7 +170,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
         channel.abort(new Error('it was told'))
       }
     }
-    await withDeadline(this.#deps.clock, times.askMs, `telling the hub ${hub} of the new key`, send, options)
+    await withDeadline(this.#deps.clock, times.askMs, `sending the new key to the hub ${hub}`, send, options)
   }
 }
 

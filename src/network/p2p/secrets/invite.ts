@@ -53,7 +53,7 @@ export const grantsMax = 100
 export const tokenBytes = 16
 const checksumBytes = 4
 
-const refuse = (what: string): NetError => invalid(`this invite line was made by another program: it has ${what}`)
+const refuse = (what: string): NetError => invalid(`this invite was made by another program: it has ${what}`)
 const addressList = list(
   'list of addresses',
   text('address', rotationLimits.inviteCharactersMax),
@@ -117,7 +117,7 @@ export function encodeInvite({ key, generation, addresses, zone, further = [] }:
 function textOfBody(body: Uint8Array): string {
   const text = Buffer.concat([body, checksumOf(body)]).toString('base64url')
   if (text.length > rotationLimits.inviteCharactersMax)
-    throw invalid("this machine's addresses are too long for an invite line")
+    throw invalid("this machine's addresses are too long for an invite")
   return text
 }
 
@@ -131,19 +131,19 @@ export function decodeInvite(message: string): Invite | Ticket {
   if (starts.length > rotationLimits.invitesInMessageMax) throw invalid(several)
   const [first, ...others] = starts.map(({ 0: prefix, 1: hub, 2: version, index }) => {
     if (version === '2' && !hub) return tickets.decode(findBody(text.slice(index + prefix.length)))
-    if (version !== '1') throw invalid(`this invite line is of version ${version}: update potluck on this machine`)
+    if (version !== '1') throw invalid(`this invite has format version ${version}: update potluck on this machine`)
     return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
   })
   if (!first)
-    throw invalid("this is not an invite line: one starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints it")
+    throw invalid("this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints one")
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
   return first
 }
 
 const lineOf = (invite: Invite | Ticket): string => ('token' in invite ? encodeTicket(invite) : encodeInvite(invite))
 
-const tooLong = 'this invite line is too long to be one'
-const several = 'this text has several invite lines: paste only the one to use'
+const tooLong = 'this text is too long to be an invite'
+const several = 'this text has several invites: paste only the one to use'
 
 /** Removes quoted-printable breaks, HTML, invisible characters and quote marks such as `> ` and `Anna> `. */
 function withoutMarkup(message: string): string {
@@ -169,7 +169,7 @@ function findBody(text: string): Uint8Array {
       if (body) return body
     }
   }
-  throw invalid('this invite line is damaged or not complete: copy all of it again, or send it as a file')
+  throw invalid('this invite is damaged or not complete: copy all of it again, or send it as a file')
 }
 
 function checkedBody(text: string): Uint8Array | undefined {
@@ -186,7 +186,7 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
   const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
   const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
   if (!(key instanceof Uint8Array) || key.byteLength !== secretBytes || !listed || !counted)
-    throw invalid('this invite line was made by another program: it has no secret and addresses')
+    throw invalid('this invite was made by another program: it has no secret and addresses')
   return {
     key: { kind, bytes: key },
     generation: generation as number,

@@ -119,7 +119,7 @@ export class Keyring implements Admission {
   /** Seals a broadcast for the members. Throws NOT_A_MEMBER on a hub or a storage machine. */
   seal(topic: string, plain: Uint8Array): Uint8Array {
     const { gossipKey } = this.#valid.current.keys
-    if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub passes broadcasts on and has none of its own')
+    if (!gossipKey) throw new NetError('NOT_A_MEMBER', 'a hub or storage machine cannot send broadcasts')
     return seal(gossipKey, this.#random.bytes(12), { topic, from: this.#self }, plain)
   }
 
@@ -142,7 +142,7 @@ export class Keyring implements Admission {
     const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       if (this.#valid.connects(secret, remotePeerOf(secured))) return secured
-      const refusal = new NetError('OTHER_NETWORK', 'not admitted: this peer comes with a secret that was replaced')
+      const refusal = new NetError('OTHER_NETWORK', 'not admitted: this peer uses a secret that was replaced')
       stream.abort(refusal)
       throw refusal
     }

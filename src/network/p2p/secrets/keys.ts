@@ -31,7 +31,7 @@ export function deriveKeys(secret: Uint8Array): ClusterKeys & { memberKey: Uint8
   if (secret.byteLength !== secretBytes)
     throw new NetError(
       'SECRET_INVALID',
-      `the cluster secret must have ${secretBytes} bytes and has ${secret.byteLength}; restore 'cluster.key', or join again with an invite line`,
+      `the cluster secret must have ${secretBytes} bytes and has ${secret.byteLength}; restore 'cluster.key', or join again with an invite`,
     )
   const derive = (info: string) => new Uint8Array(hkdfSync('sha256', secret, new Uint8Array(0), info, 32))
   return {

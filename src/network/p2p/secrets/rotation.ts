@@ -72,7 +72,7 @@ const signedRotation = bytes('rotation', Number.POSITIVE_INFINITY)
  * asks for the caller's rotation (`want`), carries a newer one (`take`), or is empty.
  */
 const offers = message(map('form', { have: maybe(rankShape), want: flag, take: maybe(signedRotation) }), {
-  refuse: (what) => refused(`this is no offer of a secret: it has ${what}`),
+  refuse: (what) => refused(`received an invalid update of the cluster secret: it has ${what}`),
 })
 
 /** Omits absent fields instead of encoding them as null. */
@@ -192,7 +192,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
     if (exclude.includes(membership.self))
-      throw refused("a peer cannot shut itself out; 'potluck leave' leaves the cluster")
+      throw refused("a peer cannot exclude itself; 'potluck leave' leaves the cluster")
     const members = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
     const all = (ledger.hasRoles ? ledger.admitted() : members.map(({ peer }) => peer)).filter(
       (peer) => !exclude.includes(peer),
@@ -228,13 +228,13 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   async #answer(request: Uint8Array, from: PeerId): Promise<Uint8Array> {
     if (!this.#deps.membership.proven(from))
-      throw new NetError('NOT_A_MEMBER', 'only members are told of the cluster secret', { retryable: true })
+      throw new NetError('NOT_A_MEMBER', 'only members receive the cluster secret', { retryable: true })
     const { have: theirs, take } = offers.decode(request)
     if (take) {
       await this.#consider(take)
       return encodeOffer({})
     }
-    if (!theirs) throw refused('this is no offer of a secret')
+    if (!theirs) throw refused('received an invalid update of the cluster secret')
     const held = this.#held()
     if (!held) return encodeOffer({})
     const own = ownRank(held)
@@ -250,7 +250,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       const { membership, signer, network } = this.#deps
       const rotation = openRotation(signer, signed)
       const held = this.#held()
-      if (!held || held.current.kind === 'hub') throw refused('this peer is no member and takes no secrets')
+      if (!held || held.current.kind === 'hub') throw refused('this peer is not a member, so it does not accept cluster secrets')
       if (!outranks(rankOf(rotation), ownRank(held))) return
       if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
         throw refused('this secret is too many generations ahead')
@@ -337,7 +337,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   // Serializes changes, since each depends on the result of the last. The limit on calls bounds the queue.
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.run(() => {
-      if (this.#isClosed) throw refused('this peer stops')
+      if (this.#isClosed) throw refused('this peer is stopping')
       return work()
     })
   }

@@ -96,7 +96,7 @@ export function inviteLine(
 ): string {
   const { current, generation } = secrets
   if (current.kind !== 'member' && !hub)
-    throw new NetError('NOT_A_MEMBER', "a hub has no cluster secret to hand on; run 'potluck invite' on a member")
+    throw new NetError('NOT_A_MEMBER', "a hub cannot create invites because it has no cluster secret; run 'potluck invite' on a member")
   const bytes = hub ? keysOf(current).networkKey : current.bytes
   return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })
 }
@@ -228,6 +228,6 @@ export function decodeSecrets(encoded: Uint8Array): Secrets {
 function damaged(): NetError {
   return new NetError(
     'SECRET_INVALID',
-    "the cluster's key is damaged: restore 'cluster.key' from a backup, or join again with an invite line",
+    "the cluster's key is damaged: restore 'cluster.key' from a backup, or join again with an invite",
   )
 }

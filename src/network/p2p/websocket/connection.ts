@@ -84,7 +84,7 @@ export async function dialWebSocket(address: Multiaddr, signal: AbortSignal): Pr
   const opened = Promise.withResolvers<WebSocketConnection>()
   socket.once('open', () => opened.resolve(new WebSocketConnection(socket, address, 'outbound')))
   socket.once('unexpected-response', (_, { statusCode }) =>
-    opened.reject(new NetError('DIAL_FAILED', `a web server answers with HTTP status ${statusCode}, and no peer`)),
+    opened.reject(new NetError('DIAL_FAILED', `a web server answers with HTTP status ${statusCode} instead of a peer`)),
   )
   socket.on('error', opened.reject)
   try {
