@@ -41,14 +41,14 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
   if (!showsContent({ network, host: listener }))
     return refused(
-      `shows content by CID where it listens on loopback, and not at ${listener}; 'potluck link' shows some`,
+      `serves content by CID only when it listens on loopback, not on ${listener}; use 'potluck link' to share content`,
     )
-  if (!loopbackAddress.test(address)) return refused('answers the machine that it runs on, and no other')
-  if (forwarding.some((name) => headers[name] !== undefined)) return refused('passes on links alone to a web server')
+  if (!loopbackAddress.test(address)) return refused('accepts requests only from the machine that it runs on')
+  if (forwarding.some((name) => headers[name] !== undefined)) return refused('serves only shared links through a reverse proxy')
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
-  if (isForeignPage(headers, host)) return refused('does not answer web sites')
+  if (isForeignPage(headers, host)) return refused('does not accept requests from other web sites')
   if (kind !== 'ipfs' && !hasToken)
-    return { status: 401, why: 'names need the token of this peer; it is in api.json in its home' }
+    return { status: 401, why: 'resolving a name requires this peer\'s API token, which is in api.json in its home directory' }
   return undefined
 }
 

@@ -107,7 +107,7 @@ async function serve(
     }
     if (format === 'ipns-record') return await send(await recordReply(routing, asked, isPublic, signal))
   }
-  if (format === 'ipns-record') throw new Refused(400, 'only /ipns/NAME has a record')
+  if (format === 'ipns-record') throw new Refused(400, 'an IPNS record can be requested only for /ipns/NAME')
   const ref = [...(kind === 'name' ? [] : ['', kind]), ...names].join('/')
   const freshSeconds = kind === 'ipfs' ? undefined : times.ipnsFreshMs / 1000
   const isAnonymous = !hasToken(request, token)
@@ -134,9 +134,9 @@ async function recordReply(
   signal: AbortSignal,
 ): Promise<Reply> {
   const [name = '', ...below] = asked.names.filter((part) => part !== '')
-  if (below.length > 0) throw new Refused(400, 'a record is of a name, and not of a path below it')
+  if (below.length > 0) throw new Refused(400, 'an IPNS record can be requested only for a name, not for a path below the name')
   const record = await routing.ipns(parseIpnsName(name), { signal })
-  if (!record) throw new Refused(502, `nobody has a good record of /ipns/${name}`)
+  if (!record) throw new Refused(502, `no valid record was found for /ipns/${name}`)
   const filename = asked.filename ?? `${name}.ipns-record`
   const etag = `"${name}.${record.sequence}.ipns-record"`
   const shown = { etag, type: mediaTypes['ipns-record'], filename, disposition: 'attachment' as const }
@@ -168,12 +168,12 @@ export function errorReplyFor(error: unknown, accept = ''): Pick<Reply, 'status'
 const pathShown = 200
 
 const titles: Record<number, string> = {
-  400: 'This is no address of content',
+  400: 'This is not a valid content address',
   401: 'This needs a token',
   403: 'You may not read this here',
   404: 'This was not found',
-  406: 'This has no such form',
-  504: 'This takes too long',
+  406: 'This content is not available in that format',
+  504: 'The request timed out',
 }
 
 /** An IPNS name that cannot be resolved gives 502, not 404: the lookup failed, but the name may exist. */

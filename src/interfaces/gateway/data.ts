@@ -39,5 +39,5 @@ export function dataReply(reader: RequestContext, found: Resolved, own: Format):
 }
 
 export function otherFormat({ format }: ContentRequest, what: string): Refused {
-  return new Refused(406, `${what}, and is not turned into ${format}; '?format=raw' gives its block`)
+  return new Refused(406, `${what}, and cannot be converted to ${format}; '?format=raw' gives its block`)
 }

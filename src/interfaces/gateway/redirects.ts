@@ -22,13 +22,13 @@ export function rulesIn(text: string): Rule[] {
     if (words[0] === '' || words[0]!.startsWith('#')) return []
     const wrong = (why: string) => badRedirects(`line ${index + 1}: ${why}`)
     const [from = '', to, code = '301', ...more] = words
-    if (to === undefined || more.length > 0) throw wrong('it is not like /from /to 301')
-    if (!from.startsWith('/') || /\*./.test(from)) throw wrong(`'${from}' is no path, or has a '*' before its end`)
+    if (to === undefined || more.length > 0) throw wrong('a rule must have the form /from /to 301')
+    if (!from.startsWith('/') || /\*./.test(from)) throw wrong(`'${from}' is not a path, or has a '*' before its end`)
     const status = /^\d{3}$/.test(code) ? Number(code) : 0
-    if (!moved.includes(status) && !shown.includes(status)) throw wrong(`'${code}' is no status that it can have`)
+    if (!moved.includes(status) && !shown.includes(status)) throw wrong(`'${code}' is not a supported status code`)
     const isPath = /^\/(?!\/)/.test(to)
     const isPlace = isPath || (moved.includes(status) && /^https?:\/\//.test(to))
-    if (!isPlace || decodedOnce(to) === undefined) throw wrong(`'${to}' is no place for it`)
+    if (!isPlace || decodedOnce(to) === undefined) throw wrong(`'${to}' is not a valid target for this rule`)
     return [{ from: namesOf(from), to: to.replace(/[^\x21-\x7e]+/g, encodeURIComponent), status }]
   })
 }
@@ -55,7 +55,7 @@ export function redirected(rules: Rule[], path: string): Redirected | undefined 
     const filled = to.replace(/:([a-z]\w*)/gi, (whole, name: string) => {
       const part = found.get(name) ?? whole
       room -= part.length
-      if (room < 0) throw badRedirects('a rule leads to a place that is too long')
+      if (room < 0) throw badRedirects('the target of a rule is too long')
       return part
     })
     // Collapse leading slashes, or a crafted path could turn the target into `//other.host`.

@@ -65,9 +65,9 @@ export function parseContentRequest(url: string, accept = '', origin?: Origin): 
 function decodedName(name: string): string {
   const decoded = decodedOnce(name)
   if (decoded === undefined)
-    throw new NodeError('REQUEST_INVALID', `'${name.slice(0, 80)}' in the path is not encoded as URLs are`)
+    throw new NodeError('REQUEST_INVALID', `'${name.slice(0, 80)}' in the path is not correctly percent-encoded`)
   if (decoded.includes('/') || decoded.includes('\0'))
-    throw new NodeError('REQUEST_INVALID', 'no name in a path has a slash or a zero in it')
+    throw new NodeError('REQUEST_INVALID', 'a name in a path cannot contain a slash or a NUL character')
   return decoded
 }
 

@@ -184,7 +184,7 @@ function admit(
     return undefined
   }
   const end = underWay.begin(request.socket.remoteAddress ?? '')
-  if (!end) refuse(429, { 'retry-after': '1' }, 'the gateway has too much to do now')
+  if (!end) refuse(429, { 'retry-after': '1' }, 'the gateway is busy; try again later')
   return end
 }
 
@@ -204,7 +204,7 @@ async function respond(
   response: ServerResponse,
 ): Promise<void> {
   const gone = abortOnDisconnect(response, 'the reader went away')
-  const late = () => new BaseError('TIMED_OUT', `this was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
+  const late = () => new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
   const begun = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
   const isHead = request.method === 'HEAD'
   const send = (reply: Reply) => sendReply(response, reply, { isHead, signal: gone.signal, begun })
@@ -241,7 +241,7 @@ async function formIn(request: IncomingMessage): Promise<URLSearchParams> {
   let text = ''
   for await (const piece of request.setEncoding('latin1')) {
     text += piece
-    if (text.length > gatewayLimits.linkFormBytesMax) throw new Refused(413, 'this form has more than a password')
+    if (text.length > gatewayLimits.linkFormBytesMax) throw new Refused(413, 'the password form is too large')
   }
   return new URLSearchParams(text)
 }

@@ -60,7 +60,7 @@ export function serveOperations(
     const gone = abortOnDisconnect(reply.raw, 'the caller went away')
     try {
       if (named.isLegacyStream && !(request.body instanceof Readable))
-        throw new NodeError('REQUEST_INVALID', `the content goes into the body, as ${octets}`)
+        throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
       const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', warning)
       const args = read(request, warn)
       if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
@@ -130,7 +130,7 @@ function senderFor(
   return async (asked) => {
     const answer = asked.run({ signal: asked.signal })
     const isUnknown = nullIfUnknown !== undefined && ((await answer) as Args)[nullIfUnknown] === null
-    if (isUnknown) throw new NodeError('REF_NOT_FOUND', 'there is nothing of this name')
+    if (isUnknown) throw new NodeError('REF_NOT_FOUND', 'this name was not found')
     await sendBytes(asked, 'application/json', documentOf(answer))
   }
 }

@@ -28,7 +28,7 @@ export function entityBytes(text: string, sizeBytes: number): Bytes {
   if (from === undefined || to === undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `entity-bytes is like 0:1023, 1024:* or -512:*, and not '${text.slice(0, 40)}'`,
+      `entity-bytes must look like 0:1023, 1024:* or -512:*, and not '${text.slice(0, 40)}'`,
     )
   const place = (number: number) => Math.max(0, number < 0 ? sizeBytes + number : number)
   const offset = place(Number(from))

@@ -57,7 +57,7 @@ export async function openRoutingServer(
   app.setNotFoundHandler((request, reply) =>
     request.method === 'GET' || request.method === 'HEAD'
       ? refuse(reply, 400, 'there is no such path: this is an index of the Delegated Routing V1 HTTP API')
-      : refuse(reply, 501, `${request.method} is nothing that this index does there`),
+      : refuse(reply, 501, `${request.method} is not supported for this path`),
   )
   routeRouting(app, deps, { hubs: false })
   const bound = await listen(app, { host, port, what: 'the index of this hub', flag: '--routing' })
@@ -78,7 +78,7 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
     const isBusy = !end || searches >= httpLimits.routingSearchesMax
     if (waitMs > 0 || isBusy) {
       reply.header('retry-after', Math.max(1, Math.ceil(waitMs / 1000)))
-      return refuse(reply, 429, isBusy ? 'this hub has too much to do now' : 'these are too many questions')
+      return refuse(reply, 429, isBusy ? 'this hub is busy; try again later' : 'too many requests; try again later')
     }
     const tokens = index.tokens()
     if (tokens === undefined) {
@@ -89,7 +89,7 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
     }
     if (request.headers.origin !== undefined) return refuse(reply, 403, 'this hub does not answer web pages')
     if (!tokens.some((token) => hasToken(request, token)))
-      return refuse(reply.header('www-authenticate', 'Bearer'), 401, 'a token of the network is needed here')
+      return refuse(reply.header('www-authenticate', 'Bearer'), 401, 'this hub requires the token of its private network')
   })
   app.addHook('preHandler', async (_request, reply) => {
     searches++

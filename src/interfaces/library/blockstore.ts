@@ -141,7 +141,7 @@ export class Blocks {
     if (!fits())
       throw new StoreError(
         'STORE_FULL',
-        `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise it`,
+        `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise the capacity`,
       )
     this.#comingBytes += bytes
     return {

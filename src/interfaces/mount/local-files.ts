@@ -152,7 +152,7 @@ export class LocalFiles {
     )
       return
     if (staging.space(staging.directory).freeBytes < sizeBytes / 2)
-      throw new Error("the disk of the peer's home has no room for it")
+      throw new Error("the disk with potluck's home directory has too little space for the file")
     await using file = await open(draft, 'wx', 0o600)
     for (const [from, to] of extents)
       for (let at = from; at < to; at += readLimits.chunkBytes) {

@@ -90,7 +90,7 @@ function checksumOf(call: DavCall): { algorithm: string; digest: Buffer } | unde
 
 export async function mkcol(call: DavCall): Promise<void> {
   for await (const _ of call.body()) throw new Refusal(415, 'MKCOL takes no body')
-  const exists = new Refusal(405, 'it exists already', { headers: { allow } })
+  const exists = new Refusal(405, 'the file or directory exists already', { headers: { allow } })
   if (call.path.length === 0) throw exists
   await call.change(async (resource) => {
     if (resource.entry) throw exists

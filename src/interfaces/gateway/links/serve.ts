@@ -71,9 +71,9 @@ export class LinkPages {
     const isBrowser = /\btext\/html\b/.test(String(headers.accept))
     const link = this.#deps.links.find(secret)
     const names = namesIn(below ?? '')
-    if (link?.inbox && !names && request.body) return await send(plain(400, 'this cannot be the name of a file'))
+    if (link?.inbox && !names && request.body) return await send(plain(400, 'this file name is not allowed'))
     if (!link || !names) return await send(ended(isBrowser))
-    if (request.body && !link.inbox) return await send(plain(405, 'this link takes no files', { allow: 'GET, HEAD' }))
+    if (request.body && !link.inbox) return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
     // Status 307 makes the browser resend the body, such as a submitted password.
     if (below === undefined && isBrowser)
       return await send({
@@ -206,7 +206,7 @@ async function previewFailure({ thumbnail }: ReplyContext): Promise<string | und
     return undefined
   } catch (error) {
     if (error instanceof ThumbnailFailure && error.reason === 'unavailable')
-      return 'the machine that shares it cannot make one'
+      return 'the machine that shares this file cannot create previews'
     if (error instanceof ThumbnailFailure || codeOf(error) === 'THUMBNAILS_BUSY') return (error as Error).message
     throw error
   }
@@ -243,35 +243,35 @@ function moved(location: string, more: Reply['headers'] = {}): Reply {
 }
 
 function ended(isBrowser: boolean): Reply {
-  const text = 'It has ended, or a part of it got lost on the way. Ask whoever sent it for a new one.'
+  const text = 'The link has expired, was revoked, or is incomplete. Ask the sender for a new one.'
   if (!isBrowser) return plain(404, `there is no such link: ${text}`)
-  return page(404, cardPage({ sign: 'ended', title: 'This link shows nothing', text }))
+  return page(404, cardPage({ sign: 'ended', title: 'This link does not work', text }))
 }
 
 function failed(error: unknown, isBrowser: boolean): Reply {
   if (codeOf(error) === 'LINK_ENDED') return ended(isBrowser)
   const isMissing = ['PATH_NOT_FOUND', 'REF_NOT_FOUND'].includes(codeOf(error) ?? '')
   const [status, title, text] = isMissing
-    ? [404, 'There is nothing here any more', 'It was deleted or renamed by whoever shares it.']
-    : [503, 'This cannot be shown now', 'The machine that has it may be asleep. Try again later.']
+    ? [404, 'There is nothing here any more', 'The shared file or folder was deleted or renamed.']
+    : [503, 'This cannot be shown now', 'The machine that stores the files may be offline. Try again later.']
   if (!isBrowser) return plain(status as number, `${title}: ${text}`)
   return page(status as number, cardPage({ sign: 'ended', title: title as string, text: text as string }))
 }
 
 function refused(opened: PasswordResult): Reply {
-  if (opened === 'busy') return plain(429, 'too many passwords were tried; wait some minutes', { 'retry-after': 300 })
-  return plain(401, 'this link wants its password', { 'www-authenticate': 'Basic realm="link", charset="UTF-8"' })
+  if (opened === 'busy') return plain(429, 'too many passwords were tried; wait a few minutes', { 'retry-after': 300 })
+  return plain(401, 'this link requires a password', { 'www-authenticate': 'Basic realm="link", charset="UTF-8"' })
 }
 
 /** The password page. Its form posts to the link's root, so that the cookie is valid for all paths below it. */
 function passwordPage(below: string, form: URLSearchParams | undefined, opened: PasswordResult): Reply {
   const place = form?.get('to') ?? below
   const top = '../'.repeat(below.split('/').length - 2) || './'
-  const said = { wrong: 'That was not the password.', busy: 'Too many passwords were tried. Wait some minutes.' }
+  const said = { wrong: 'Wrong password.', busy: 'Too many passwords were tried. Wait a few minutes.' }
   const why = opened === 'wrong' || opened === 'busy' ? `<p class="wrong" role="alert">${said[opened]}</p>` : ''
   const more = `${why}<form method="post" action="${top}"><input type="hidden" name="to" value="${escaped(place)}"><input type="password" name="password" aria-label="Password" placeholder="Password" required autofocus autocomplete="current-password"><button>Open</button></form>`
   const title = 'This link has a password'
-  const text = 'Whoever sent it to you knows it.'
+  const text = 'Ask the person who sent you the link for the password.'
   return page(opened === 'busy' ? 429 : 403, cardPage({ sign: 'locked', title, text, more }))
 }
 

@@ -74,7 +74,7 @@ async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): A
   let spareBytes = formOverheadBytes
   async function* limited(): AsyncGenerator<Uint8Array> {
     for await (const piece of body!()) {
-      if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form has too much beside its files')
+      if (spareBytes < 0) throw new NodeError('REQUEST_INVALID', 'the form contains too much data other than files')
       spareBytes -= piece.byteLength
       yield piece
     }
