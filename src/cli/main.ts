@@ -89,7 +89,17 @@ export function program(): Command {
   ]
   for (const register of registers) register(root)
   groupCommands(root)
+  root.configureOutput({ outputError: (text, write) => write(folderCommandError(root) ?? text) })
   return root
+}
+
+/** Returns the usage error for a subcommand of `folder` that was typed without `folder`, such as `potluck share`. */
+function folderCommandError(root: Command): string | undefined {
+  const [typed] = root.args
+  const hasTyped = (parent: Command) => parent.commands.some((command) => command.name() === typed)
+  const folder = root.commands.find((command) => command.name() === 'folder')!
+  if (hasTyped(root) || !hasTyped(folder)) return undefined
+  return `error: unknown command '${typed}'\n(Did you mean 'potluck folder ${typed}'?)\n`
 }
 
 const gettingStarted = `
