@@ -31,14 +31,14 @@ export const registerKits: Register = (parent) => {
       const made = await peer.kits.create({ signal })
       await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
       output.say(
-        "no machine keeps this key: print it now, store it outside your home, and try it with 'potluck kit check'",
+        "no machine keeps this key: print it now, store it outside your house, and try it with 'potluck kit check'",
       )
-      if (made.folders.length === 0) output.say('this machine reads no private folder yet; plain folders are in no kit')
+      if (made.folders.length === 0) output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
       if (made.localOnly)
         output.say(
           "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see 'potluck config rendezvous'",
         )
-      sayUnreached(output, made.unreached, 'cannot serve it')
+      sayUnreached(output, made.unreached, 'cannot be used to restore with this kit')
     }),
   })
   define(kit, {
@@ -58,8 +58,8 @@ export const registerKits: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [id = '']) => {
       const confirmed = await peer.kits.confirm(id, { signal })
       await output.result(confirmed, lineOf(confirmed))
-      if (!confirmed.changed) output.say('it needed no confirmation')
-      sayUnreached(output, confirmed.unreached, 'lack its new keys')
+      if (!confirmed.changed) output.say('the kit needed no confirmation')
+      sayUnreached(output, confirmed.unreached, 'lack the new keys of the kit')
     }),
   })
   define(kit, {
@@ -70,7 +70,7 @@ export const registerKits: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [id = '']) => {
       const revoked = await peer.kits.revoke(id, { signal })
       await output.result(revoked, lineOf(revoked))
-      sayUnreached(output, revoked.unreached, 'still accept it')
+      sayUnreached(output, revoked.unreached, 'still accept the kit')
     }),
   })
   registerRestore(kit)
@@ -97,13 +97,13 @@ const registerCheck: Register = (kit) =>
       )
       await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
       if (state === 'unconfirmed')
-        output.say(`warning: it gets no new keys until a remaining reader runs 'potluck kit confirm ${id}'`)
+        output.say(`warning: the kit gets no new folder keys until a machine that can still read the folders runs 'potluck kit confirm ${id}'`)
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
       for (const { message } of checked.unshared ?? [])
         output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
       for (const { name, private: isPrivate } of checked.uncovered)
         output.say(
-          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : `it is plain; see 'potluck folder set ${shellWord(name)} --private'`}`,
+          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : `it is not private; see 'potluck folder set ${shellWord(name)} --private'`}`,
         )
       sayRest(output, checked)
     }),
@@ -144,7 +144,7 @@ const registerRestore: Register = (kit) =>
       sayRest(output, got)
       if (got.folders.length > 0)
         output.say(
-          "they are new private folders of this machine's cluster; give them copies elsewhere, and run 'potluck kit create' for a new kit",
+          "the restored folders are new private folders of this machine's cluster; give them copies elsewhere, and run 'potluck kit create' for a new kit",
         )
     }),
   })
@@ -185,7 +185,7 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: Ki
     `made on ${machine ?? maker}, ${created.slice(0, 10)}`,
     confirmedBy.length > 0 && `confirmed on ${confirmedBy.join(', ')}`,
     folders.length > 0 && `opens ${folders.join(', ')}`,
-    state === 'unconfirmed' && `needs 'potluck kit confirm ${id}' on a remaining reader`,
+    state === 'unconfirmed' && `needs 'potluck kit confirm ${id}' on a machine that can still read the folders`,
   ]
   return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
 }
@@ -204,6 +204,8 @@ export function pageOf({ id, key, machine, maker, created, holders }: KitCreated
     addresses === undefined ? secret : `${secret}.`,
     ...rows,
     '',
+    "To get potluck, run 'npm run install:command' in a clone of its repository.",
+    'You need Node.js 20 or later. The package is not on npm.',
     "To restore, install potluck on any machine, run 'potluck start', and then:",
     "  potluck kit restore 'KEY' DIRECTORY",
     'KEY is the text above, or that of the QR code. Its first line is enough if you',
