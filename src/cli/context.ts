@@ -184,7 +184,7 @@ export class Context {
   /** A hint to check the path, if the command has found no home directory at a non-default location. */
   get missingHomeNote(): string | undefined {
     if (!this.isHomeMissing || this.home.path === homePath(undefined, {})) return undefined
-    return `there is no potluck home at ${this.home.path}; check --home and POTLUCK_HOME`
+    return `there is no potluck home directory at ${this.home.path}; check --home and POTLUCK_HOME`
   }
 
   [Symbol.dispose](): void {

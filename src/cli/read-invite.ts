@@ -24,7 +24,7 @@ async function readStdin({ output, signal }: Context): Promise<string> {
   for await (const chunk of addAbortSignal(signal, process.stdin)) {
     bytes = Buffer.concat([bytes, chunk])
     if (bytes.length > 4 * limits.inviteMessageCharactersMax)
-      throw new NetError('INVITE_INVALID', 'this text is too long: paste only the invite line')
+      throw new NetError('INVITE_INVALID', 'this text is too long: paste only the invite')
   }
   try {
     return decodeText(bytes)

@@ -81,7 +81,7 @@ export const registerAdd: Register = (parent) =>
         await output.result(document, text, follows ? added.cid : undefined)
         if (added.note) output.say(added.note)
         if (before !== null && before !== added.cid && isCid(before))
-          output.say(`${name} showed ${before} before, which stays: 'potluck pin rm ${before}' lets it go`)
+          output.say(`${name} previously pointed to ${before}, which is still stored; 'potluck pin rm ${before}' unpins it`)
         for (const what of leftOut(added, path)) output.say(what)
       }
       if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
@@ -91,7 +91,7 @@ export const registerAdd: Register = (parent) =>
 function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
-  if (skipped > 0) yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or the home of this peer`
+  if (skipped > 0) yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or potluck's home directory`
 }
 
 function isCid(text: string): boolean {
@@ -114,8 +114,8 @@ function incomplete(misnamed: number): string {
 
 function requireNamable(name: string, paths: string[], { onlyHash }: AddFlags): void {
   requireName(name)
-  if (paths.length > 1) throw new NodeError('REQUEST_INVALID', '--name takes one path: a name stands for one thing')
-  if (onlyHash) throw new NodeError('REQUEST_INVALID', '--only-hash stores nothing that --name could stand for')
+  if (paths.length > 1) throw new NodeError('REQUEST_INVALID', '--name takes one path: a name points to a single CID')
+  if (onlyHash) throw new NodeError('REQUEST_INVALID', '--only-hash stores nothing, so it cannot be used with --name')
 }
 
 function addOptionsOf({

@@ -105,14 +105,14 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
     )
   if (role === 'storage' && zone === undefined)
     output.say(
-      "its copies count as off-site only in a zone of its own: add '--zone NAME' if it stands in another house",
+      "the new machine's copies count as off-site only in a zone of its own: add '--zone NAME' if it is in another house",
     )
   if (invited.grants || offered.length > 0) output.say(grantsText(invited))
   const warning = hub
-    ? 'it lets a machine connect and relay'
+    ? 'the invite lets a machine connect and relay'
     : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
   output.say(
-    `run ${hub ? '' : "'potluck setup --invite LINE' or "}'potluck join LINE' on the other machine; ${warning}`,
+    `run ${hub ? '' : "'potluck setup --invite INVITE' or "}'potluck join INVITE' on the other machine; ${warning}`,
   )
 }
 
@@ -132,20 +132,20 @@ async function grantable({ peer, signal }: OnPeer): Promise<ListedFolder[]> {
 
 async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
   if ((await Array.fromAsync(peer.members({ signal }))).some(({ role }) => role)) return
-  output.warn('an invite that grants a folder turns roles on permanently, which ends earlier invites')
+  output.warn('an invite that grants a folder turns roles on permanently, which invalidates earlier invites')
 }
 
 function grantsText({ grants, expires }: Invited): string {
-  if (!grants) return "it grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
+  if (!grants) return "the invite grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
   const what =
-    grants.length > 0 ? `access to ${grants.join(', ')}` : 'no private folder, because this machine writes none'
-  return oneLine(`it grants ${what}, and expires at ${expires}`)
+    grants.length > 0 ? `access to ${grants.join(', ')}` : 'no private folder, because this machine has write access to none'
+  return oneLine(`the invite grants ${what}, and expires at ${expires}`)
 }
 
 function warningOf(role: Role | undefined, once: boolean | undefined): string {
-  if (!role) return 'keep the line secret, it opens the whole cluster'
+  if (!role) return 'keep the invite secret: it gives access to the whole cluster'
   const whom = once ? 'one machine' : 'any number of machines'
-  return `keep the line secret, it admits ${whom} as ${role}, and works only while this machine is running`
+  return `keep the invite secret: it admits ${whom} as ${role}, and works only while this machine is running`
 }
 
 const registerRotate: Register = (parent) =>
@@ -167,13 +167,13 @@ const registerRotate: Register = (parent) =>
         output.say(missedHint(missed, members && inviteFor(role)))
       if (excluded.length === 0)
         output.say(
-          "members can still connect with the old secret for 7 days; 'potluck rotate --exclude MACHINE' shuts one out now",
+          "members can still connect with the old secret for 7 days; 'potluck rotate --exclude MACHINE' excludes a machine immediately",
         )
       for (const line of affectedLines(rotated)) output.say(line)
       output.say(
         excluded.length > 0
-          ? "hubs need a new line of 'potluck invite --hub'"
-          : "hubs that are connected get their new key by themselves; others need a new line of 'potluck invite --hub'",
+          ? "hubs need a new invite from 'potluck invite --hub'"
+          : "hubs that are connected get their new key by themselves; others need a new invite from 'potluck invite --hub'",
       )
     }),
   })

@@ -31,9 +31,9 @@ export const registerConfig: Register = (parent) =>
       const condition = key === 'presence' ? ", if every member runs 0.3.0 or later; 'potluck doctor' checks that" : ''
       output.say(
         isAtOnce
-          ? `in force from now on${condition}`
+          ? `the setting applies from now on${condition}`
           : await context.adaptAdvice(
-              "in force from the next 'potluck start' on; a running peer keeps the old value",
+              "the setting applies after the next 'potluck start'; a running peer keeps the old value",
               'restart',
             ),
       )

@@ -13,7 +13,7 @@ export const registerDisks: Register = (parent) => {
   define(disk, {
     name: 'add',
     args: '<path>',
-    summary: 'store new blocks in this directory, and no longer in the home unless that is added too',
+    summary: 'store new blocks in this directory, and no longer in the home directory unless that is added too',
     flags: [
       ['--size <size>', 'maximum size to store there, such as 500GB (default: as much as fits); 0 removes a limit'],
     ],
@@ -27,7 +27,7 @@ export const registerDisks: Register = (parent) => {
   })
   define(disk, {
     name: 'ls',
-    summary: 'list the home and the added disks, with their states and their space',
+    summary: 'list the home directory and the added disks, with their states and their space',
     examples: ['potluck disk ls', 'potluck --json disk ls'],
     action: onReadingPeer('disk ls', async ({ peer, isHomeMissing, output, signal }) => {
       if (isHomeMissing) return
@@ -38,10 +38,10 @@ export const registerDisks: Register = (parent) => {
     name: 'remove',
     args: '<path>',
     summary: 'move the blocks of a disk to the others, and stop using it',
-    flags: [['--lost', 'the disk is missing or has failed: give up its blocks']],
+    flags: [['--lost', 'the disk is missing or has failed: remove it even though its blocks cannot be moved']],
     examples: ['potluck disk remove /mnt/old', 'potluck disk remove /mnt/dead --lost'],
     action: onReadingPeer('disk remove', async ({ peer, isHomeMissing, output, signal }, [path = ''], flags) => {
-      if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store whose disk could be removed')
+      if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store yet, so there is no disk to remove')
       const how = { lost: flags.lost === true, signal, onProgress: output.progress }
       const removed = await peer.disks.remove(localPath(path), how)
       await output.result(removed, `${removed.path}  is removed; ${formatSize(removed.moved)} moved`)
@@ -63,7 +63,7 @@ function lineOf({ path, state, why, home, inUse, removing, size, used, free }: D
   const limit = size === null ? '' : ` of at most ${formatSize(size)}`
   const space = state === 'missing' || state === 'failed' ? '' : `, ${formatSize(free)} free`
   const notes = [
-    home && 'the home',
+    home && 'the home directory',
     removing ? 'being removed' : !inUse && 'keeps only the catalog and earlier blocks',
     why,
   ]
@@ -78,9 +78,9 @@ async function notesOn(added: DiskInfo & { known: boolean }, peer: Peer, signal:
   const word = shellWord(home!.path)
   return [
     isFirst &&
-      `new blocks no longer go to the home; those that it has stay there until 'potluck disk remove ${word}' moves them`,
+      `new blocks no longer go to potluck's home directory; existing blocks stay there until 'potluck disk remove ${word}' moves them`,
     added.sharesWith.length > 0 &&
-      `it is on the same file system as ${added.sharesWith.join(', ')}: they share their free space, and fail together`,
+      `this directory is on the same file system as ${added.sharesWith.join(', ')}: they share their free space, and fail together`,
     `this machine offers ${formatSize(capacity)} to the cluster; 'potluck config capacity SIZE' changes that`,
   ].filter((note) => note !== false)
 }

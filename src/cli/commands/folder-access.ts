@@ -20,7 +20,7 @@ export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'reader
   const names = readers.map(({ peerId, access }) => (access === 'read' ? `${peerId} (read-only)` : peerId))
   const warning = readers.some(({ recoveryKey }) => recoveryKey)
     ? []
-    : [`  it has no recovery key: on a reader, ${keyAdvice(name)}`]
+    : [`  the folder has no recovery key: on a machine that can read it, ${keyAdvice(name)}`]
   return [`  private, read by ${names.join(', ') || 'no machine'}`, ...warning]
 }
 
@@ -29,7 +29,7 @@ export const registerFolderAccess: Register = (folder) => {
     name: 'grant',
     args: '<name> <machine>',
     summary: 'let a machine read a private folder with all its versions, and write to it',
-    flags: [['--read-only', 'do not accept its changes']],
+    flags: [['--read-only', 'do not accept changes from that machine']],
     examples: ['potluck folder grant photos laptop', 'potluck folder grant photos tv --read-only'],
     action: onPeer(async ({ peer, output, signal }, [name = '', machine = ''], flags) => {
       const granted = await peer.folders.grant(name, machine, { readOnly: flags.readOnly === true, signal })
@@ -50,9 +50,9 @@ export const registerFolderAccess: Register = (folder) => {
       await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
       if (revoked.changed)
         output.say(
-          "it keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
+          "that machine keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
         )
-      if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a reader, ${keyAdvice(revoked.name)}`)
+      if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
     }),
   })
   define(folder, {
@@ -64,7 +64,7 @@ export const registerFolderAccess: Register = (folder) => {
       const printed = await peer.folders.key(name, { signal })
       await output.result(printed, printed.key)
       output.say(
-        "keep it secret and away from this machine, with the address of a holder ('potluck members --json' lists them); 'potluck folder recover' uses both",
+        "keep this recovery key secret and away from this machine, with the address of a machine that stores the folder ('potluck members --json' lists them); 'potluck folder recover' uses both",
       )
     }),
   })
@@ -84,7 +84,7 @@ const registerRecover: Register = (folder) =>
     examples: ['potluck folder recover potluckkey1-… ~/photos --from 192.168.1.20'],
     action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {
       const { from, name } = flags as { from?: string; name?: string }
-      if (from === undefined) throw new NodeError('REQUEST_INVALID', 'say where the folder is held: --from ADDRESS')
+      if (from === undefined) throw new NodeError('REQUEST_INVALID', 'give the address of a machine that stores the folder: --from ADDRESS')
       const atMs = flags.at === undefined ? undefined : pastFlag(output, '--at', String(flags.at))
       const got = await peer.folders.recover(key, resolve(path), {
         atMs,
@@ -98,7 +98,7 @@ const registerRecover: Register = (folder) =>
         got,
         `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
-      output.say(`it is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
+      output.say(`the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
       for (const text of leftOutTexts(got)) output.say(oneLine(text))
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
       const lost = lossReasons({ ...got, unwritten: undefined })

@@ -8,7 +8,7 @@ const pathsMost = 20
 
 const deselectingText = {
   scan: 'they are being checked for local changes',
-  copies: 'they stay until other machines have proven their copies',
+  copies: 'they stay until other machines have verified their copies',
   removal: 'they are being removed',
 }
 
@@ -38,15 +38,15 @@ function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, 
   if (state === 'safe' && groups === 0 && copies === 0) return []
   const reason = why ? `: ${why}` : ''
   if (state === 'unknown') return [`copies: unknown${reason}`]
-  const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are away` : ''
+  const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are offline` : ''
   const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
   const lines = [
-    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
+    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} verified${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
   ]
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)
   const word = lost.away.length > 0 ? 'unavailable' : 'lost'
-  const hope = lost.away.length > 0 ? `; ${counted(lost.away.length, 'absent machine')} may still have them` : ''
+  const hope = lost.away.length > 0 ? `; ${counted(lost.away.length, 'offline machine')} may still have them` : ''
   return [
     ...lines,
     `unreadable: ${counted(lost.files, 'file')} and ${counted(lost.versions, 'earlier version')}${hope}`,

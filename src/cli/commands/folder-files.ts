@@ -27,13 +27,13 @@ export const registerFolderFiles: Register = (folder) => {
     summary:
       "write a file ('-' for stdin) into a folder, which need not be open here; a replaced file is kept as a version",
     flags: [
-      ['--wait <n>', 'return when the folder has this many proven copies'],
+      ['--wait <n>', 'return when the folder has this many verified copies'],
       ['--resume', 'continue an interrupted upload and skip existing content; if the name is taken, keep both files'],
       ['--replace', 'with --resume: replace a file of the same name'],
     ],
     examples: ['potluck folder put photos beach.jpg --wait 2', 'date | potluck folder put notes - log/last-run.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)], flags) => {
-      if (file === '-') throw new NodeError('REQUEST_INVALID', 'say what it shall be called in the folder')
+      if (file === '-') throw new NodeError('REQUEST_INVALID', 'a file read from stdin needs a name: add its path in the folder as the last argument')
       const wait = flags.wait === undefined ? undefined : Number(flags.wait)
       if (wait !== undefined && !/^[1-9]\d*$/.test(String(flags.wait)))
         throw new NodeError('REQUEST_INVALID', `--wait must be a whole number, 1 or more, and not '${flags.wait}'`)
@@ -64,7 +64,7 @@ export const registerFolderFiles: Register = (folder) => {
     examples: ["potluck folder settle notes 'todo (conflict of ben, 2026-12-24 18.05.11).txt' --keep copy"],
     action: onPeer(async ({ peer, output, signal }, [name = '', copy = ''], flags) => {
       const keep = kept.find((one) => one === (flags.keep ?? 'both'))
-      if (!keep) throw new NodeError('REQUEST_INVALID', `--keep is ${kept.join(', ')}, and not '${flags.keep}'`)
+      if (!keep) throw new NodeError('REQUEST_INVALID', `--keep must be one of ${kept.join(', ')}, not '${flags.keep}'`)
       const settled = await peer.folders.settle(name, copy, keep, { signal })
       await output.result(settled, `kept as ${settled.file}`)
     }),

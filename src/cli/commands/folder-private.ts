@@ -10,12 +10,12 @@ import { askLine } from '../ask.ts'
 import type { Output } from '../output.ts'
 import { keyAdvice } from './folder-access.ts'
 
-const lockedText = "its unencrypted copies stay on their holders until its locks end; see 'potluck folder locks'"
+const lockedText = "the folder's unencrypted copies stay on the machines that store them until its locks expire; see 'potluck folder locks'"
 
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
-    return `  the link to ${JSON.stringify(name)} on ${peerId} goes on showing it to anybody who has the URL, later files included`
-  return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for it`
+    return `  the link to ${JSON.stringify(name)} on ${peerId} continues to show its content to anybody who has the URL, later files included`
+  return `  the ${kind} ${JSON.stringify(name)}${peerId ? ` on ${peerId}` : ''} stops working for this folder`
 }
 
 export function consequenceLines({ affected, locked, unasked }: Converted): string[] {
@@ -58,16 +58,16 @@ export function sayConverted(
   if (!conversion.changed) return
   const { affected, unasked } = conversion
   output.say(
-    'the members have already seen its plaintext: making it private cannot take back what they have read or saved',
+    'the members have already seen this folder unencrypted: making it private cannot take back what they have read or saved',
   )
   output.say(
     conversion.locked
       ? lockedText
-      : `its unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
+      : `the folder's unencrypted copies are deleted once the encrypted ones are verified; see 'potluck folder status ${shellWord(name)}'`,
   )
   if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
   if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
-    output.say(`a key or device needs the folder by name: potluck key create KEY --folder ${shellWord(name)}`)
+    output.say(`an access key or device can use a private folder only if its key names the folder: potluck key create KEY --folder ${shellWord(name)}`)
   if (unasked.length > 0)
     output.say(`links on ${unasked.join(', ')} could not be checked; 'potluck link ls' there shows them`)
   output.say(keyAdvice(name))
@@ -78,9 +78,9 @@ export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>):
   const { waitingFor, peers = [], why } = converting
   const texts: Record<typeof waitingFor, string> = {
     access:
-      "it was made private, and waits for its keys; if they do not come, a reader must run 'potluck folder grant'",
-    move: 'it is being made private',
-    copies: 'its unencrypted copies stay until the encrypted ones are proven',
+      "the folder was made private, and this machine is waiting for its keys; if they do not arrive, a machine that can read it must run 'potluck folder grant'",
+    move: 'the folder is being made private',
+    copies: 'its unencrypted copies stay until the encrypted ones are verified',
     lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',
     machines: `its unencrypted copies stay for ${peers.join(', ')}`,
   }

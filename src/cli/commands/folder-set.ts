@@ -35,7 +35,7 @@ export const registerFolderSet: Register = (folder) =>
         '--reads <policy>',
         "'available': S3 serves what a machine has even without a majority; 'strict' is the default",
       ],
-      ['--private', 'encrypt it with its versions, so that storage machines can keep it; this cannot be undone'],
+      ['--private', 'encrypt the folder with its versions, so that storage machines can keep it; this cannot be undone'],
       ['--yes', 'with --private: do not ask for confirmation if keys or links are affected'],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
@@ -90,11 +90,11 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
   await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
   if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs)
     output.say(
-      `so short a period applies only after an hour, in case it was mistyped; 'potluck folder purge ${shellWord(name)} FILE' deletes versions at once`,
+      `such a short retention period applies only after an hour, in case it was mistyped; 'potluck folder purge ${shellWord(name)} FILE' deletes versions at once`,
     )
   if (lean)
     output.say(
-      "the space is freed after other machines have proven their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
+      "the space is freed after other machines have verified their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
     )
   if (conversion) sayConverted(output, settings.name, conversion, { isListed })
   if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)

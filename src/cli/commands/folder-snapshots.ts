@@ -44,7 +44,7 @@ export const registerFolderSnapshots: Register = (folder) => {
       const restore = `potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`
       output.say(
         taken.unshared?.length
-          ? `going back to it would undo those changes too; to get a copy of it instead: ${restore} -o DIR`
+          ? `restoring this snapshot would undo those changes too; to get a copy of it instead: ${restore} -o DIR`
           : `to go back to it: ${restore}`,
       )
     }),
@@ -118,7 +118,7 @@ export function lockedLines(locked: readonly LockedFolderInfo[] = []): string[] 
 
 function snapshotLine({ label, at, machine, files, size, local, lockedUntil, lostFiles }: SnapshotInfo): string {
   const content = `${counted(files, 'file')}, ${formatSize(size)}${local ? '  (only on this machine)' : ''}`
-  const lost = lostFiles ? `  INCOMPLETE: no machine that is here has ${counted(lostFiles, 'file')}` : ''
+  const lost = lostFiles ? `  INCOMPLETE: no online machine has ${counted(lostFiles, 'file')}` : ''
   const lock = lockedUntil ? `  locked until ${shownTime(Date.parse(lockedUntil))}` : ''
   return oneLine(`${label}  ${shownTime(Date.parse(at))}  ${machine}  ${content}${lock}${lost}`)
 }
@@ -128,7 +128,7 @@ export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderI
     `  ${massChangeText(name, one).what}`,
     `    to undo it: ${one.undo}`,
     `    if it was intended: potluck folder dismiss ${shellWord(name)} ${shellWord(one.snapshot)}`,
-    ...(one.local ? ['    only this machine keeps the state before it'] : []),
+    ...(one.local ? ['    only this machine keeps the state from before that change'] : []),
   ])
 }
 

@@ -50,7 +50,7 @@ export const registerVersions: Register = (folder) => {
     async action(context, [name = ''], flags) {
       const { output, signal } = context
       const { since, snapshot: label } = flags as Flags
-      if ((since ?? label) === undefined) throw new NodeError('REQUEST_INVALID', 'say since when: --since 2h')
+      if ((since ?? label) === undefined) throw new NodeError('REQUEST_INVALID', 'give a time or snapshot to compare with, such as --since 2h')
       await using peer = await context.runningPeer()
       const { atMs, snapshot } = await pointInHistory({ peer, output, signal }, name, ['--since', since], label)
       for await (const one of peer.folders.diff(name, atMs, { snapshot, signal }))
@@ -69,15 +69,15 @@ export const registerVersions: Register = (folder) => {
       for (const label of purged.snapshots ?? [])
         output.say(
           purged.lockedSnapshots?.includes(label)
-            ? `the snapshot ${label} still has earlier content of it, and cannot be removed until its lock ends`
-            : `the snapshot ${label} still has earlier content of it; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
+            ? `the snapshot ${label} still has earlier content of this path, and cannot be removed until its lock ends`
+            : `the snapshot ${label} still has earlier content of this path; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
         )
       if (purged.objectVersions)
         output.say('the versions that S3 lists were not purged: only an S3 client or a lifecycle rule deletes those')
       if (purged.locked)
-        output.say("what the folder had when a lock was set stays until that lock ends; see 'potluck folder locks'")
+        output.say("content that was in the folder when a lock was set is kept until that lock expires; see 'potluck folder locks'")
       output.say(
-        "each machine drops them at its next garbage collection, which 'potluck gc' starts at once, and files that it had moved aside after ten minutes to a week",
+        "each machine deletes the purged versions at its next garbage collection, which 'potluck gc' starts at once; files that it had moved aside are deleted after ten minutes to a week",
       )
     }),
   })
@@ -143,14 +143,14 @@ const registerRestore: Register = (folder) =>
   })
 
 const gapTexts = {
-  thinned: 'the version of that time was thinned out',
+  thinned: 'the version of that time is no longer kept (fewer versions are kept as they age)',
   missing: 'no version of that time is kept',
   clock: 'it was changed on a machine whose clock was wrong',
 }
 const pathsShown = 20
 
 function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredFolder): string[] {
-  const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no machine that is here has that version`)
+  const lacking = (unavailable?.paths ?? []).map((path) => `${oneLine(path)}: no online machine has that version`)
   const uncertain = (gaps?.listed ?? []).map(
     ({ path, why, restored }) =>
       `${oneLine(path)}: ${gapTexts[why]}, so ${restored ? 'the nearest earlier one is used' : why === 'clock' ? 'it is not restored unless you name it' : 'it is not restored'}`,
@@ -164,7 +164,7 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredF
     ...shown,
     ...(more > 0 ? [`and ${counted(more, 'more file')}; --json lists them`] : []),
     ...leftOutTexts({ leftOut }).map(oneLine),
-    ...(lockedAt ? [`it comes from what was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
+    ...(lockedAt ? [`restored from the content that was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
     ...(note ? [note] : []),
   ]
 }
@@ -191,7 +191,7 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
       )
     )
       return nowMs
-    throw new NodeError('REQUEST_INVALID', 'the last change was no deletion; say what time to go back to: --at 10m')
+    throw new NodeError('REQUEST_INVALID', 'the last change was not a deletion; give the time to restore to, such as --at 10m')
   }
   if (status?.conflicts.some((conflict) => conflict.file === file))
     throw new NodeError(
@@ -205,7 +205,7 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
     change === 'added' && changes.find(({ path }) => path === renamedFrom)?.cid === cid
   const last = changes.find((change) => !isOnlyRename(change)) ?? changes[0]
   if (last) return Date.parse(last.at) - 1
-  throw new NodeError('REQUEST_INVALID', `nothing has happened to '${file}'`)
+  throw new NodeError('REQUEST_INVALID', `no changes are recorded for '${file}'`)
 }
 
 /** Deletions that are at most this far apart count as one mistake, and are undone together. */

@@ -67,7 +67,7 @@ export const registerFolders: Register = (parent) => {
 const keepFlag: [string, string] = ['--keep <time>', 'how long versions are kept (default: 30d)']
 const privateFlag: [string, string] = [
   '--private',
-  "encrypt it, so that storage machines can keep it; only machines given access with 'folder grant' can read it",
+  "encrypt the folder, so that storage machines can keep it; only machines given access with 'folder grant' can read it",
 ]
 
 const yesFlag: [string, string] = [
@@ -108,7 +108,7 @@ const registerShare: Register = (folder) => {
       if (flags.private) output.say(keyAdvice(shared.name))
       output.say(
         flags.private
-          ? `to let another machine in: potluck folder grant ${word} MACHINE`
+          ? `to give another machine access: potluck folder grant ${word} MACHINE`
           : `on another machine: potluck folder open ${word}`,
       )
     },
@@ -232,7 +232,7 @@ const registerCloseAndRemove: Register = (folder) => {
         closed,
         `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
       )
-      output.say('its stored copy stays here for at least a week; to free that space sooner, open it again with --lean')
+      output.say('the stored copy of the folder stays on this machine for at least a week; to free that space sooner, open it again with --lean')
     }),
   })
   define(folder, {
@@ -242,9 +242,9 @@ const registerCloseAndRemove: Register = (folder) => {
     examples: ['potluck folder rm photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })
-      await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
+      await output.result(ended, `${ended.name}  no longer shared; the files stay on all machines`)
       output.say('the machines free the space of its copies only after 7 days')
-      output.say(`for 7 days this brings it back, with its versions: potluck pin restore ${shellWord(ended.name)}`)
+      output.say(`to restore the folder and its versions within 7 days: potluck pin restore ${shellWord(ended.name)}`)
     }),
   })
 }
@@ -252,7 +252,7 @@ const registerCloseAndRemove: Register = (folder) => {
 function modeOf(flags: Record<string, unknown>): 'both' | 'send' | 'receive' {
   const { sendOnly = false, receiveOnly = false } = flags as Flags
   if (sendOnly && receiveOnly)
-    throw new NodeError('REQUEST_INVALID', 'a folder that neither sends nor receives does nothing: choose one')
+    throw new NodeError('REQUEST_INVALID', '--send-only and --receive-only cannot be combined: choose one')
   return sendOnly ? 'send' : receiveOnly ? 'receive' : 'both'
 }
 
@@ -292,7 +292,7 @@ function text({
     ...behind.map(({ machine, files, bytes, why }) => {
       // A machine that has missed only deletions lacks no bytes, so count changes instead.
       const amount = bytes ? `${counted(files ?? 0, 'file')}, ${formatSize(bytes)}` : counted(files ?? 0, 'change')
-      const lacks = files === null ? 'may lack something' : `lacks ${amount}`
+      const lacks = files === null ? 'may lack some changes' : `lacks ${amount}`
       return `  ${machine} ${lacks}: ${why}`
     }),
     // Held files are at the end of `problems`, and `checkLines` prints them.

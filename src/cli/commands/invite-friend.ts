@@ -18,7 +18,7 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
   await output.result(invited, invited.line)
   if (rotated) sayRotated(output, rotated)
   for (const { name, private: isPrivate } of folders.filter(({ why }) => why === undefined)) {
-    const plain = `stays plain, and gets no copy there until you run 'potluck folder set ${shellWord(name)} --private'`
+    const plain = `stays unencrypted, and gets no copy on your friend's machine until you run 'potluck folder set ${shellWord(name)} --private'`
     output.say(oneLine(`${name} ${isPrivate ? 'is now private' : plain}`))
   }
   if (note) output.say(note)
@@ -29,11 +29,11 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
     )
   }
   output.say(
-    "your friend runs 'potluck setup --invite LINE' while this machine is on; send the line privately, it admits one machine",
+    "your friend runs 'potluck setup --invite INVITE' while this machine is on; send the invite privately: it admits one machine",
   )
-  output.say("after that, print the way back with 'potluck kit create'")
+  output.say("after that, print a recovery kit with 'potluck kit create', so that you can restore from your friend's machine")
   const failures = folders.flatMap(({ name, why }) => (why === undefined ? [] : `${name} was not made private: ${why}`))
-  if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the ticket is valid, but ${failures.join('; ')}`)
+  if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the invite is valid, but ${failures.join('; ')}`)
 }
 
 async function askFor(
@@ -50,7 +50,7 @@ async function askFor(
   for (const { name, conversion, why } of folders) {
     const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]
     tell(
-      [oneLine(`${name} must become private${ends.length > 0 ? ':' : ', which ends no key or link'}`), ...ends].join(
+      [oneLine(`${name} must become private (encrypted) to be copied to your friend${ends.length > 0 ? ':' : '; no access key or link is affected'}`), ...ends].join(
         '\n',
       ),
     )
@@ -59,6 +59,6 @@ async function askFor(
   const nodes = given.rendezvous && parseNodes(given.rendezvous)
   if (nodes) output.say(`with this rendezvous, ${disclosureOf(nodes)}`)
   if (given.rendezvous !== undefined || !disclosure) return { convert }
-  tell(`two homes without an open port or a hub need the rendezvous (--rendezvous public): ${disclosure}`)
+  tell(`without an open port or a hub, machines in different houses need the rendezvous to find each other (--rendezvous public): ${disclosure}`)
   return { convert, ...((await agrees('turn on the public rendezvous?', signal)) && { rendezvous: 'public' }) }
 }

@@ -25,7 +25,7 @@ export const registerJoin: Register = (parent) =>
         await using peer = await context.readingPeer('join')
         const visible = await peer.joinPreview({ signal, ...(hasRendezvous && { line }) })
         if (visible.disclosure) output.say(`${turnsOn} ${visible.disclosure}`)
-        return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has nothing to show yet')
+        return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has no data that the members could read')
       }
       await using peer = await context.anyPeer('join')
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
@@ -49,7 +49,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, comman
   if (joined.keptRole)
     output.say(`this machine keeps its role, ${joined.keptRole}; 'potluck role' on an admin changes that`)
   if (joined.zone)
-    output.say(`this machine is now in the zone ${joined.zone}; '${command} config zone NAME' changes that`)
+    output.say(`this machine is now in zone '${joined.zone}'; '${command} config zone NAME' changes that`)
   for (const text of joinedLines(joined)) output.say(text)
   const { capacity = 0 } = await peer.config('capacity')
   if (Number(capacity) > 0)
@@ -61,7 +61,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, comman
     output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), command))
 }
 
-const turnsOn = 'this invite turns on the rendezvous, which connects homes without an open port:'
+const turnsOn = 'this invite turns on the rendezvous, which connects machines in different houses without an open port:'
 
 function visibleLines({ folders, pins, names, keys }: Visible, members: readonly string[] = []): string[] {
   const whom = `every member of the cluster${members.length > 0 ? ` (now ${members.join(', ')})` : ''}`
@@ -82,7 +82,7 @@ function joinedLines({ visible, members, renamed }: Joined): string[] {
   if (!visible) return []
   const apart = renamed?.map(
     ({ from, to }) =>
-      `the cluster has another folder ${from}, so this machine's is now ${to}; 'potluck folder merge ${shellWord(to)} ${shellWord(from)}' makes them one`,
-  ) ?? ["a folder whose name the cluster uses stays apart under a new name; 'potluck folder ls' will show it"]
+      `the cluster has another folder ${from}, so this machine's is now ${to}; 'potluck folder merge ${shellWord(to)} ${shellWord(from)}' merges them`,
+  ) ?? ["a folder whose name is already used in the cluster is kept separately under a new name; 'potluck folder ls' will show it"]
   return [...visibleLines(visible, members), ...(visible.folders.length > 0 ? apart.map(oneLine) : [])]
 }

@@ -42,13 +42,13 @@ export const registerKeys: Register = (parent) => {
   define(key, {
     name: 'keep',
     args: '<name>',
-    summary: 'make a key work again that ended when a machine was lost; do not use it if that machine was stolen',
+    summary: 'reactivate an access key that stopped working when a machine was lost; do not do this if that machine was stolen',
     examples: ['potluck key keep backup'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const kept = await peer.keys.keep(name, { signal })
       await output.result(
         kept,
-        `${kept.name}  ${kept.changed ? `works again, for ${scopeOf(kept)}` : 'has not ended, so nothing was changed; keep it after its machine is forgotten'}`,
+        `${kept.name}  ${kept.changed ? `works again, for ${scopeOf(kept)}` : 'has not been disabled, so nothing was changed; run this command after its machine is forgotten'}`,
       )
       if (kept.changed)
         output.say("whoever has the lost machine's disk may know its secret; 'potluck key rm' revokes it")
@@ -62,7 +62,7 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const removed = await peer.keys.remove(name, { signal })
       await output.result(removed, `${removed.name}  is revoked`)
-      output.say('a machine that is cut off accepts it until it reconnects; run this command there to end it at once')
+      output.say('a machine that is disconnected accepts the key until it reconnects; run this command there to revoke the key at once')
     }),
   })
 }

@@ -102,7 +102,7 @@ const registerManaging: Register = (link) => {
     action: onPeer(async ({ peer, output, signal }, links) => {
       for (const one of links) {
         const ended = await peer.links.remove(one, { signal })
-        await output.result(ended, ended.urls.map((url) => `${url}  has ended`).join('\n'))
+        await output.result(ended, ended.urls.map((url) => `${url}  is revoked`).join('\n'))
       }
     }),
   })
@@ -130,8 +130,8 @@ async function refOfPath(
 }
 
 const whom = {
-  machine: 'on this machine alone',
-  home: 'in this home network',
+  machine: 'only on this machine',
+  home: 'on the local network',
   everybody: 'for everybody',
 }
 
@@ -142,7 +142,7 @@ function timeOf(iso: string): string {
 function shows({ ref, follows, upload }: LinkInfo): string {
   if (upload?.closed) return `receives nothing: the folder of '${ref}' has been removed or made private`
   if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
-  return follows ? `'${ref}' as it is at any time` : `'${ref}'`
+  return follows ? `'${ref}', including later changes` : `'${ref}'`
 }
 
 function line(link: LinkInfo): string {
@@ -151,13 +151,13 @@ function line(link: LinkInfo): string {
     shows(link),
     `opens ${whom[opens]}`,
     password ? 'has a password' : '',
-    expires ? `ends ${timeOf(expires)}` : '',
+    expires ? `expires ${timeOf(expires)}` : '',
   ]
   return `${url}  ${facts.filter((fact) => fact !== '').join(', ')}`
 }
 
 function about(link: LinkInfo): string {
   const { opens, expires, note } = link
-  const end = expires === null ? "'potluck link rm' ends it" : `it ends ${timeOf(expires)}`
-  return `it ${link.upload ? '' : 'shows '}${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
+  const end = expires === null ? "'potluck link rm' revokes it" : `it expires ${timeOf(expires)}`
+  return `the link ${link.upload ? '' : 'shows '}${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
 }

@@ -11,7 +11,7 @@ import { oneLine } from '../output.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded =
-  "access keys that it made no longer work; 'potluck key ls' on a member marks them, and 'potluck key create NAME' makes a new one"
+  "access keys created on that machine no longer work; 'potluck key ls' on a member marks them, and 'potluck key create NAME' makes a new one"
 
 export const registerMembers: Register = (parent) => {
   define(parent, {
@@ -38,7 +38,7 @@ export const registerMembers: Register = (parent) => {
     ],
     action: onPeer(async ({ peer, output, signal }) => {
       const left = await peer.leave({ signal, onProgress: output.progress })
-      await output.result(left, 'left: all that this peer kept for others is with them')
+      await output.result(left, 'left: the other members now have all the data that this machine stored for them')
       output.say(accessKeysEnded)
       for (const { message } of left.unshared ?? [])
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
@@ -52,7 +52,7 @@ export const registerMembers: Register = (parent) => {
     name: 'forget',
     args: '<peer>',
     summary: 'remove a permanently lost member, which can rejoin only as a new peer; or stop dialing a hub',
-    flags: [['--accept-loss', 'proceed even if it is the only reader of a private folder']],
+    flags: [['--accept-loss', 'proceed even if that machine is the only reader of a private folder']],
     examples: ['potluck forget laptop', 'potluck forget 12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [given = ''], { acceptLoss }) => {
       const forgotten = await peer.forget(given, { signal, ...(acceptLoss === true && { acceptLoss }) })
@@ -60,12 +60,12 @@ export const registerMembers: Register = (parent) => {
       if (forgotten.hub)
         return output.say('this machine no longer keeps dialing that hub; other machines that know it still do')
       output.say(
-        "it still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' shuts it out",
+        "the forgotten machine still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' excludes it",
       )
-      output.say('if it read private folders, the recovery keys that it printed do not open later changes')
-      output.say("kits that it made get no new keys until a reader confirms them; 'potluck kit ls' shows them")
+      output.say('if that machine could read private folders, the recovery keys that it printed do not open later changes')
+      output.say("recovery kits made on that machine get no new keys until a reader confirms them; 'potluck kit ls' shows them")
       if (acceptLoss)
-        output.say("a private folder that only it read now opens only with its key: 'potluck folder recover'")
+        output.say("a private folder that only that machine could read now opens only with its recovery key: 'potluck folder recover'")
       output.say(accessKeysEnded)
     }),
   })
@@ -87,10 +87,10 @@ const registerRole: Register = (parent) =>
 
 function demotionWarnings({ role, previous }: RoleChanged): string[] {
   if (role === previous || role === 'admin' || previous === 'storage') return []
-  const invites = "reusable invites that it knows still work until you run 'potluck rotate'"
+  const invites = "reusable invites that the machine knows still work until you run 'potluck rotate'"
   if (role === 'member') return [invites]
   return [
-    'it keeps the files and keys that it already had; recovery keys that it printed do not open later changes',
+    'that machine keeps the files and keys that it already had; recovery keys that it printed do not open later changes',
     accessKeysEnded,
     invites,
   ]
@@ -112,7 +112,7 @@ function line(member: MemberInfo): string {
   if (zone === '') return `${peerId}, ${role}, has never connected`
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
   const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
-  const seen = { alive: 'here', suspect: 'does not answer', dead: 'away' }[liveness]
+  const seen = { alive: 'online', suspect: 'does not answer', dead: 'offline' }[liveness]
   const kept = used === null ? [] : [`keeps ${formatSize(used)} for others`]
   const parts = [
     peerId,

@@ -44,7 +44,7 @@ export const registerMounts: Register = (parent) => {
       if (removed.localIn) output.say(`${localText(removed.localIn)}; the next mount of this folder shows them again`)
       if (removed.keptIn)
         output.say(
-          `the folder cannot take its unshared changes; they are saved in ${removed.keptIn}, under 'files' or, with zeros for parts that were never fetched, 'incomplete'`,
+          `the folder cannot accept the mount's unshared changes; they are saved in ${removed.keptIn}, under 'files' or, with zeros for parts that were never fetched, 'incomplete'`,
         )
       else if (removed.staged !== 0)
         output.say(

@@ -40,7 +40,7 @@ export const registerOverview: Register = (parent) => {
         found++
         await output.result(match, matchLine(match), match.ref)
       }
-      if (found === 0) throw new NodeError('REF_NOT_FOUND', `nothing here is called like '${words.join(' ')}'`)
+      if (found === 0) throw new NodeError('REF_NOT_FOUND', `no file, folder, name or pin matches '${words.join(' ')}'`)
     }),
   })
   define(parent, {

@@ -66,8 +66,8 @@ const registerOrphans: Register = (pin) => {
     name: 'orphans',
     summary: 'list copies that had no record when their machine returned after more than 28 days',
     flags: [
-      ['--restore <id>', 'replicate it again'],
-      ['--release <id>', 'delete it on all machines that answer; cannot be undone'],
+      ['--restore <id>', 'replicate this orphaned copy again'],
+      ['--release <id>', 'delete this orphaned copy on all machines that answer; cannot be undone'],
     ],
     examples: ['potluck pin orphans', 'potluck pin orphans --restore ID', 'potluck pin orphans --release ID'],
     action: onPeer(async ({ peer, output, signal }, _, flags) => {
@@ -78,7 +78,7 @@ const registerOrphans: Register = (pin) => {
         ({ id, cid = '', label = cid, peerId, size }) =>
           `${oneLine(id)}  ${formatSize(size)} on ${peerId}  ${oneLine(label)}`,
       )
-      await output.result(result, lines.join('\n') || 'no machine that answers has an orphan')
+      await output.result(result, lines.join('\n') || 'no reachable machine has an orphaned copy')
     }),
   })
 }

@@ -63,12 +63,12 @@ const registerGet: Register = (parent) =>
         })
         .finally(() => {
           if (signal.aborted && process.stderr.isTTY)
-            output.say('what has come stays: the same command goes on from there')
+            output.say('the data fetched so far is kept; run the same command to resume')
         })
       const sources = Object.keys(got.sources).length
       const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
       const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
-      const from = sources === 0 ? 'all of it was here' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
+      const from = sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
       const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
       await output.result(
         got,
@@ -151,6 +151,6 @@ const registerFind: Register = (parent) =>
         await output.result(found, `${found.peerId}  ${found.via}  ${found.addresses.join(' ')}`)
       }
       if (count === 0)
-        throw new NodeError('NOT_PROVIDED', `nobody that can be reached says it has ${ref}`, { retryable: true })
+        throw new NodeError('NOT_PROVIDED', `no reachable peer provides ${ref}`, { retryable: true })
     }),
   })

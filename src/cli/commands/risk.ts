@@ -9,7 +9,7 @@ export const registerRisk: Register = (parent) =>
   define(parent, {
     name: 'risk',
     args: '[machine-or-zone]',
-    summary: 'show what would be lost with this machine, another member or a whole zone; only proven copies count',
+    summary: 'show what would be lost with this machine, another member or a whole zone; only verified copies count',
     flags: [['--zone <name>', 'select a zone, even if a machine has the same name']],
     examples: [
       'potluck risk',
@@ -48,13 +48,15 @@ function headline({
   const died =
     zone === undefined
       ? `if ${self ? 'this machine' : (machine ?? peerId)} died`
-      : oneLine(`if the zone ${zone} were destroyed, with ${machines.join(', ')}`)
+      : oneLine(`if zone '${zone}' (${machines.join(', ')}) were destroyed`)
   if (verdict === 'loss') return `data would be lost ${died}`
-  if (verdict === 'unknown') return `unknown: there is no proof that nothing would be lost ${died}`
+  if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${died}`
   const { folders, pins, names } = checked
   const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
-  const proof = `checked ${scope} at ${at}; proofs are at most ${describeDuration(proofAgeMs)} old`
-  return `${verdict === 'access' ? 'access, but no data,' : 'nothing'} would be lost ${died} (${proof})`
+  const proof = `checked ${scope} at ${at}; copies were verified at most ${describeDuration(proofAgeMs)} ago`
+  if (verdict === 'access')
+    return `access would be lost ${died}: the data would survive, but you would lose the access described below (${proof})`
+  return `nothing would be lost ${died} (${proof})`
 }
 
 function linesOf(finding: RiskFinding, most: number, isZone: boolean): string[] {
@@ -78,12 +80,12 @@ function describe(
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
   const addOne = isZone
-    ? "add a machine in another house with 'potluck invite --zone NAME'; 'potluck status' then says what does not go there"
+    ? "add a machine in another house with 'potluck invite --zone NAME'; 'potluck status' then lists any content that is not copied there"
     : "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more"
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const advice = hasCandidate ? '' : addOne
   const exposed = (word: string): [string, string] => [
-    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy ${elsewhere}`,
+    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a verified'} copy ${elsewhere}`,
     advice,
   ]
   const texts: Record<RiskFinding['kind'], [string, string?]> = {
@@ -94,11 +96,11 @@ function describe(
     pins: exposed('pin'),
     names: exposed('name'),
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
-    changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
+    changes: [`the latest changes have no verified copy ${elsewhere}`, 'check again in a moment'],
     staged: ['changes in a mount are not shared yet', "close the files in it, and run 'potluck wait'"],
     unscanned: [
       'changes on the disk have not all been read yet',
-      "check again once 'potluck folder status' is in step",
+      "check again once 'potluck folder status' shows that the scan has finished",
     ],
     paused: [
       'changes on the disk are not being read',
@@ -110,26 +112,26 @@ function describe(
     soleReader: [
       severity === 'unknown'
         ? 'no other reader of this private folder is online'
-        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? (paper === 'outdated' ? 'and no kit has the present address of a holder that would survive' : 'and no recovery key of it was ever printed') : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way back`}`,
+        : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? (paper === 'outdated' ? 'and no recovery kit has the current address of a copy that would survive' : 'and no recovery key of it was ever printed') : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way to restore it`}`,
       kits
         ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with 'potluck kit check'`
         : paper === 'unrecorded'
-          ? "nothing shows that its key was printed: try the key that you keep with 'potluck folder recover' on another machine, or print a kit with 'potluck kit create'"
+          ? "there is no record that its recovery key was printed: try the key that you keep with 'potluck folder recover' on another machine, or print a kit with 'potluck kit create'"
           : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
     ],
     soleAdmin: [
       severity === 'unknown'
         ? 'no other admin is online'
-        : `${isZone ? 'all admins are there' : 'it is the only admin'}: nobody could invite, forget or change roles any more`,
+        : `${isZone ? 'all admins are in that zone' : 'that machine is the only admin'}: nobody could invite, forget or change roles any more`,
       "make another machine of your own an admin with 'potluck role MACHINE admin'",
     ],
     unchecked: ['not everything could be checked'],
     remote: isZone
       ? [
-          'the disks and private folders of other machines there are not known to be safe',
+          'the disks and private folders of other machines in that zone are not known to be safe',
           obstacles.length > 0 ? '' : 'run this command on one of them',
         ]
-      : ['its disks and its private folders cannot be checked from here', "run 'potluck risk' there"],
+      : ['the disks and private folders of that machine cannot be checked from here', "run 'potluck risk' there"],
   }
   return texts[kind]
 }
@@ -138,13 +140,13 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
   const name = machine ?? peerId ?? 'another machine'
   return {
     offline: `${name} is offline: start it`,
-    copying: `${name} is still copying or proving: check again later`,
-    unproven: `${name} may have a copy, but has no current proof: run 'potluck doctor' there`,
+    copying: `${name} is still copying or verifying: check again later`,
+    unproven: `${name} may have a copy, but it has not been verified recently: run 'potluck doctor' there`,
     full: `${name} has no room: 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',
     plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,
-    exposed: `${name} has no proof for something either: run this command there`,
+    exposed: `${name} also has data that is not known to be safe: run this command on ${name} for details`,
     silent: `${name} gave no answer: start it, or update it if it runs an earlier release`,
   }[reason]
 }

@@ -49,7 +49,7 @@ export async function askForAnswers(
   if (flags.presence === undefined) {
     const usual = config.presence || ((await hasBattery()) ? 'sometimes' : undefined)
     const choices = usual ? { always: 'Y/n', sometimes: 'y/N' }[usual] : 'y/n'
-    if (!(await ask(`Does it stay on, as a NAS does? [${choices}]`, readPresence)))
+    if (!(await ask(`Is this machine always on, like a NAS? [${choices}]`, readPresence)))
       answers = { ...answers, presence: usual }
   }
   const isStorage = isStorageTicket(answers.invite)

@@ -64,7 +64,7 @@ async function warnOfSystemService({ autostart, home, output, signal }: Context)
   const other = await autostart.otherSystemHome()
   if (other === undefined) return
   output.say(
-    `warning: this machine runs potluck already, as a system service with the home ${other}; to set that one up, run 'potluck --home ${shellWord(other)} setup' as its owner`,
+    `warning: this machine runs potluck already, as a system service with the home directory ${other}; to set that one up, run 'potluck --home ${shellWord(other)} setup' as its owner`,
   )
   if ((await agrees(`Set up a separate peer in ${home.path}?`, signal)) === false)
     throw new NodeError('REQUEST_INVALID', 'nothing was changed')
@@ -78,7 +78,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
   const other = second ? undefined : await secondHome(peer, home, answers, reachHome)
   if (other) {
     output.say(
-      `your own cluster stays as it is. Your friend's copies get a second home: 'potluck --home ${shellWord(other.path)} status' shows it`,
+      `your own cluster stays as it is. Your friend's copies are stored in a second home directory: 'potluck --home ${shellWord(other.path)} status' shows it`,
     )
     context.home = other
     return await apply(context, answers, true)
@@ -107,7 +107,7 @@ function changeText({ what, value, why }: SetupChange): string {
   return {
     name: `this machine is called ${value}`,
     presence:
-      value === 'always' ? 'it stays on: the others report it when it is gone' : 'it sleeps: nothing waits for it',
+      value === 'always' ? 'this machine is always on: the other machines report a problem if it stays offline' : 'this machine is often off: the other machines do not wait for it while it is offline',
     disk: `copies are stored in ${value}`,
     share: `${value} is shared${why === undefined ? '' : `; warning: ${why}`}`,
     open: `${value} receives the cluster's folder of that name`,
@@ -120,13 +120,13 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
   const { available, enabled, starts } = await autostart.status()
   if (!available)
     return output.say(
-      `warning: no service manager runs here; have '${context.command} start' run by what starts programs on this machine`,
+      `warning: no service manager runs here; add '${context.command} start' to this machine's startup programs`,
     )
   if (!enabled) output.say((await installService(context, { starts: false })).text)
   else if (starts === 'session') await autostart.run([(await autostart.need()).linger!]).catch(() => {})
   if (!(await isTaken(home))) await startService(context)
   else if (!enabled)
-    await autostart.start().then(() => output.say('it takes over as soon as you stop the peer that runs now'))
+    await autostart.start().then(() => output.say('the service takes over as soon as you stop the peer that runs now'))
   if ((await autostart.status()).starts !== 'session') return
   const byDefault = (await readSettings(home)).presence === 'always' || isStorage
   if (await agrees('potluck would stop when you log out. Use sudo now to let it keep running?', signal, { byDefault }))
@@ -134,7 +134,7 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
   output.say(
     (await autostart.status()).starts === 'session'
       ? `warning: ${lingerWarning}`
-      : 'it now starts with this machine, and keeps running',
+      : 'potluck now starts with this machine, and keeps running',
   )
 }
 

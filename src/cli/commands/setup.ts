@@ -6,11 +6,11 @@ export const registerSetup: Register = (parent) =>
   define(parent, {
     name: 'setup',
     summary:
-      'set this machine up and install its service; on a terminal it asks for what no flag says, and a second run changes only what differs',
+      'set this machine up and install its service; on a terminal it asks for the settings not given as flags, and a second run changes only what differs',
     flags: [
-      ['--invite <line>', "join this cluster; with a friend's ticket, a machine that is in use gets a second home"],
+      ['--invite <line>', "join this cluster; with a friend's invite, a machine that is in use gets a second home directory"],
       ['--name <name>', 'name of this machine (default: the host name)'],
-      ['--presence <kind>', 'always: it stays on, as a NAS does; sometimes: it sleeps, as a laptop does'],
+      ['--presence <kind>', 'always: this machine is always on, like a NAS; sometimes: it is often off, like a laptop'],
       [
         '--share <dir>',
         "share a directory; an empty or missing one receives the cluster's folder of its name; repeatable",

@@ -45,7 +45,7 @@ export function wholeNumber(flag: string): (text: string) => number {
   return (text) => {
     const value = Number(text)
     if (/^\s*\d+\s*$/.test(text) && Number.isSafeInteger(value)) return value
-    throw new NodeError('REQUEST_INVALID', `--${flag} takes whole numbers, and '${text}' is none`)
+    throw new NodeError('REQUEST_INVALID', `--${flag} takes whole numbers, not '${text}'`)
   }
 }
 
@@ -53,5 +53,5 @@ export function wholeNumber(flag: string): (text: string) => number {
 export function shareOf(flag: string, text: string, most: number): number {
   const percent = Number(/^(\d+(?:\.\d+)?)%$/.exec(text.trim())?.[1])
   if (percent >= 0 && percent <= most) return percent / 100
-  throw new NodeError('REQUEST_INVALID', `--${flag} takes a share, 0% to ${most}%, and '${text}' is none`)
+  throw new NodeError('REQUEST_INVALID', `--${flag} takes a share, 0% to ${most}%, not '${text}'`)
 }

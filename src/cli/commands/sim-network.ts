@@ -48,6 +48,6 @@ function within(
   const value = Number(text)
   const isRight = text.trim() !== '' && value >= least && value <= most && (!whole || Number.isInteger(value))
   if (!isRight)
-    throw new NodeError('REQUEST_INVALID', `--${flag} takes a number from ${least} to ${most}, and '${text}' is none`)
+    throw new NodeError('REQUEST_INVALID', `--${flag} takes a number from ${least} to ${most}, not '${text}'`)
   return value
 }

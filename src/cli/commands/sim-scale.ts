@@ -32,7 +32,7 @@ export async function simScale(output: Output, signal: AbortSignal, flags: Recor
   const sizes = text('members', '10,100,1000').split(',').map(wholeNumber('members'))
   checkSizes(sizes)
   const [names, seed] = [wholeNumber('names')(text('names', '1000000')), wholeNumber('seed')(text('seed', '1'))]
-  if (names === 0) throw new NodeError('REQUEST_INVALID', 'there must be at least 1 name to keep')
+  if (names === 0) throw new NodeError('REQUEST_INVALID', '--names must be at least 1')
   const perPartition = spreadNames(names)
   const balances = sizes.map((members) => balanceOf(members, { perPartition, seed }))
   const say = (sentence: string) => output.say(sentence)
@@ -56,7 +56,7 @@ function checkSizes(sizes: readonly number[]): void {
     if (size < 2 || size > limits.membersMax)
       throw new NodeError(
         'REQUEST_INVALID',
-        `a cluster that is simulated has 2 to ${limits.membersMax} members, not ${size}: one joins and one is lost`,
+        `a simulated cluster needs 2 to ${limits.membersMax} members, not ${size}: one joins and one is lost`,
       )
     if (size * memberBytes > free)
       throw new NodeError(

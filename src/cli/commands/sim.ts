@@ -126,7 +126,7 @@ async function simPeers(name: PresetName, output: Output, signal: AbortSignal, f
   const report = await runSeeded({ name, size, bugs: size.bugs, run, storyOf, onResult }, output, signal, flags)
   if (name !== 'pins') return await printReport(output, report)
   const factor = moved.needed > 0 ? moved.bytes / moved.needed : 0
-  const explained = `moved ${factor.toFixed(2)} times the bytes that had to be, ${moved.most.toFixed(2)} times at most`
+  const explained = `moved ${factor.toFixed(2)} times the minimum number of bytes, ${moved.most.toFixed(2)} times at most`
   await printReport(output, { ...report, moved }, explained)
 }
 
@@ -219,6 +219,6 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
   ])
   const lines = [heads, ...rows].map((row) => row.map((cell) => String(cell).padStart(15)).join(''))
   const explained =
-    'all join, 50 at a time; sent by each member in a minute at rest, when the news of that are told, headers included, and by libp2p to keep its connections alive; then one machine loses power: when others think it dead'
+    'members join 50 at a time; traffic per member is measured for an idle minute after the joins have propagated, headers included (pings: libp2p keep-alives); then one machine loses power, and the last times show when the others mark it dead'
   await output.result({ points }, `${lines.join('\n')}\n${explained}`)
 }

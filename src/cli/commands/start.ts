@@ -69,7 +69,7 @@ export const registerStart: Register = (parent) =>
     async action(context, _args, flags) {
       const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
       if (flags.create === false && (await context.home.isMissing()))
-        throw new NodeError('HOME_INVALID', `there is no potluck home at ${context.home.path}; is its disk mounted?`)
+        throw new NodeError('HOME_INVALID', `there is no potluck home directory at ${context.home.path}; is its disk mounted?`)
       await context.requireOwner()
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
       else await start(context, settings, { form, opens })
@@ -100,7 +100,7 @@ function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<
 function logForm(given: unknown = 'plain'): LogForm {
   const form = logForms.find((one) => one === given)
   if (form) return form
-  throw new NodeError('REQUEST_INVALID', `--log is ${logForms.join(', ')}, and not '${given}'`)
+  throw new NodeError('REQUEST_INVALID', `--log must be one of ${logForms.join(', ')}, not '${given}'`)
 }
 
 async function start(
@@ -162,7 +162,7 @@ async function start(
 }
 
 function exposedText(path: string): string {
-  return `other users of this machine may be able to read the keys in ${path}; restrict its permissions, or move it to a disk that has them`
+  return `other users of this machine may be able to read the keys in ${path}; restrict its permissions, or move it to a disk that supports permissions`
 }
 
 function hasKeys(home: Context['home']): boolean {
@@ -172,14 +172,14 @@ function hasKeys(home: Context['home']): boolean {
 /** The message for a first start. `isNew` is false if another command had created the home directory, without keys. */
 function createdText(path: string, isNew: boolean, { network }: Config): string {
   const what = network === 'private' ? 'a new identity and a new cluster' : 'a new identity'
-  return `created ${isNew ? `a new home in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
+  return `created ${isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
 /** Saves flags as settings, and reports those that apply only to this start, as when another value is saved. */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
-    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' keeps it`
-    output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, and not what was set before; ${kept}`)
+    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' saves the new value`
+    output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, which differs from the saved setting; ${kept}`)
   }
 }
 

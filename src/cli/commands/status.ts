@@ -36,7 +36,7 @@ export const registerStatus: Register = (parent) =>
     async action(context, [ref], { preview }) {
       const { output, signal } = context
       if (preview !== undefined) {
-        if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
+        if (ref !== undefined) throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
         await using peer = await context.runningPeer()
         const previewed = await peer.status({ preview: String(preview), signal })
         return await output.result(previewed, previewText(previewed))
@@ -74,7 +74,7 @@ export function shortText(status: Status): string {
   const machines =
     members === 1
       ? 'this is the only machine in its cluster'
-      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} here${awayText(status)}`
+      : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} online${awayText(status)}`
   const given =
     replicas &&
     `keeps ${formatSize(replicas.heldBytes)} for others, of the ${givenSize(replicas.capacity)} that it offers`
@@ -98,7 +98,7 @@ export function shortText(status: Status): string {
 
 function awayText({ membersAway: away = [] }: Status): string {
   const more = away.length > 3 ? ` and ${away.length - 3} more` : ''
-  return away.length > 0 ? `; ${away.slice(0, 3).join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} away` : ''
+  return away.length > 0 ? `; ${away.slice(0, 3).join(', ')}${more} ${away.length === 1 ? 'is' : 'are'} offline` : ''
 }
 
 /** The advice to print a recovery kit, unless the verdict or a problem gives it already. */

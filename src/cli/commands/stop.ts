@@ -15,7 +15,7 @@ export const registerStop: Register = (parent) =>
   define(parent, {
     name: 'stop',
     summary:
-      'stop the running peer cleanly and wait until it has released its home; exits with code 6 if none is running',
+      'stop the running peer cleanly and wait until it has released its home directory; exits with code 6 if none is running',
     examples: ['potluck stop', 'potluck --home /srv/potluck stop'],
     async action(context) {
       const pid = await stopPeer(context)

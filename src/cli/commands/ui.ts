@@ -20,7 +20,7 @@ export const registerUi: Register = (parent) =>
     summary: "open the running peer's web page to manage folders, machines and settings, or pair a phone",
     flags: [
       ['--no-open', 'print the login link without opening a browser'],
-      ['--pair', 'let a phone on the home network use folders; shows a QR code that works once'],
+      ['--pair', 'let a phone on the local network use folders; shows a QR code that works once'],
       [
         '--folder <name>',
         'with --pair: limit it to this folder; can be repeated (default: all that exist now and are not private; a terminal asks about the others)',
@@ -97,7 +97,7 @@ interface Flags {
 }
 
 const reachNotes = {
-  machine: "only this machine can open it: it has no network, or the setting 'devices' is a loopback address",
+  machine: "only this machine can open the link: it has no network, or the setting 'devices' is a loopback address",
   home: undefined,
   everybody:
     "this machine has a public address, so the listener may be reachable from the internet; the setting 'devices' limits it to one address",
@@ -113,7 +113,7 @@ async function showPairing(output: Output, pairing: Pairing): Promise<void> {
   const lines = [
     `the device '${name}' will be able to ${readOnly ? 'read' : 'read and change'} ${scope}`,
     selfSigned &&
-      "its browser will warn that the connection is not private, because potluck made the certificate itself; choose 'Advanced' or 'Show Details' and continue",
+      "the device's browser will warn that the connection is not private, because potluck made the certificate itself; choose 'Advanced' or 'Show Details' and continue",
     selfSigned &&
       `to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`,
     reachNotes[opens],

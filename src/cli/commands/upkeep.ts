@@ -7,7 +7,7 @@ import { define, onReadingPeer, type Register } from '../define.ts'
 const noHome = {
   check: 'running',
   ok: false,
-  message: 'no peer is running, and this home does not exist',
+  message: 'no peer is running, and the home directory does not exist',
   mend: "'potluck start' creates it",
 }
 
