@@ -58,7 +58,7 @@ export class AntiEntropyWorker implements Worker {
         partitions === 0
           ? `has the same records as ${peer}`
           : `repaired ${counted(partitions, 'partition')} with ${peer}`
-    } else this.#doing = 'no other owner is there to compare with'
+    } else this.#doing = 'no other owner is online to compare records with'
     if (readiness.isLastOwner) await readiness.met(true)
     await readiness.compared(peer)
     if (readiness.isIncomplete) return { next: 'later', delayMs: recordTimes.fillEveryMs, idleMs: times.idlePollMs }

@@ -88,7 +88,7 @@ export async function compareAndSet(deps: CompareAndSetDeps, request: CompareAnd
   }
   throw new RecordsError(
     'QUORUM_UNAVAILABLE',
-    `too many write '${shownKey(key)}' at the same time, and this write may or may not have happened; read it, and try again`,
+    `too many writers are changing '${shownKey(key)}' at the same time, and this write may or may not have happened; read the value, and try again`,
     { retryable: true },
   )
 }
@@ -160,14 +160,14 @@ function unfinished({ verifier }: CompareAndSetDeps, set: SiblingSet, answers: r
 export function mismatch(key: string, set: SiblingSet): RecordsError {
   return new RecordsError(
     'VERSION_MISMATCH',
-    `'${shownKey(key)}' has another version by now: ${contextOf(set)}; read it, and decide again`,
+    `'${shownKey(key)}' has changed, and its version is now ${contextOf(set)}; read it again before you retry`,
   )
 }
 
 function unavailable(owners: number, answered: number): RecordsError {
   return new RecordsError(
     'QUORUM_UNAVAILABLE',
-    `writing only if the version is the one given needs ${majorityOf(owners)} of ${owners} owners, and ${answered} answered; wait until more are back`,
+    `a conditional write needs ${majorityOf(owners)} of ${owners} owners, and ${answered} answered; wait until more are back`,
     { retryable: true },
   )
 }

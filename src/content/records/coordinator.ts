@@ -384,7 +384,7 @@ export class QuorumCoordinator {
     const trace = what === 'write' && answered > 0 && stored === 'some'
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this ${what} wants ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${members} members); ${advice}${trace ? '. What was stored stays, and may spread later' : ''}`,
+      `this ${what} needs ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${members} members); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
       { retryable: true },
     )
   }

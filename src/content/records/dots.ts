@@ -154,7 +154,7 @@ export class Dots {
   /** Throws once closed. Joining a cluster reopens the store, and two instances would issue the same counts. */
   #requireOpen(): void {
     if (this.#isClosed)
-      throw new RecordsError('RING_CHANGED', 'this machine joins or leaves a cluster at this moment; try again', {
+      throw new RecordsError('RING_CHANGED', 'this machine is joining or leaving a cluster; try again', {
         retryable: true,
       })
   }

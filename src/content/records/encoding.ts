@@ -131,7 +131,7 @@ export function encodeSet(set: SiblingSet): Uint8Array {
   requireConsistent(set.siblings[0]?.write.key, set)
   // Each write was checked when it was signed or decoded.
   const bytes = siblingSet.encode([set.seen, set.siblings.map(({ dots, write }) => [dots, write.bytes]), set.past])
-  if (bytes.byteLength > recordLimits.setBytesMax) throw invalid('more than one record can hold')
+  if (bytes.byteLength > recordLimits.setBytesMax) throw invalid('a record that is too large')
   if (set.siblings[0]) remember(set.siblings[0].write.key, bytes, set)
   return bytes
 }
@@ -149,7 +149,7 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
 
 function requireConsistent(key: string | undefined, { seen, siblings }: SiblingSet): void {
   for (const { dots, write } of siblings) {
-    if (write.key !== key) throw invalid('a write of another key')
+    if (write.key !== key) throw invalid('a write for a different key')
     if (!dots.every((dot) => covers(seen, dot))) throw invalid('a record that has not seen its own dots')
   }
 }
@@ -188,7 +188,7 @@ export function parseVersion(text: string): Version {
   }
   throw new RecordsError(
     'VERSION_INVALID',
-    `'${text.slice(0, 80)}' is not a version; take the one that a read has shown`,
+    `'${text.slice(0, 80)}' is not a version; use the version that was shown when you read the value`,
   )
 }
 

@@ -21,7 +21,7 @@ export class RecordsError extends CodedError<RecordsErrorCode> {}
 
 /** The error for invalid data from a peer or from the disk. */
 export function invalid(what: string): RecordsError {
-  return new RecordsError('RECORD_INVALID', `a peer or the disk gave ${what}`)
+  return new RecordsError('RECORD_INVALID', `invalid record data from a peer or the disk: ${what}`)
 }
 
 /** A key as shown to users: without the record kind that precedes its first slash. */

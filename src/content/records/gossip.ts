@@ -61,7 +61,7 @@ export class Gossip implements Disposable {
       try {
         for (const news of messages.decode(bytes)) onNews(news, from)
       } catch (error) {
-        deps.log.debug(`news of ${from} make no sense: ${sentenceOf(error)}`)
+        deps.log.debug(`invalid record announcement from ${from}: ${sentenceOf(error)}`)
       }
     })
   }
@@ -85,7 +85,7 @@ export class Gossip implements Disposable {
     if (this.#isQuiet) return
     this.#cancel = clock.timer(newsPauseMs(this.#fresh, membership.view().members.length), () => this.#flush())
     this.#fresh = 0
-    this.#spread().catch((error) => log.debug(`news were not spread: ${sentenceOf(error)}`))
+    this.#spread().catch((error) => log.debug(`could not announce changed records: ${sentenceOf(error)}`))
   }
 
   async #spread(): Promise<void> {

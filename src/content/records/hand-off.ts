@@ -41,7 +41,7 @@ export class HandOffWorker extends WakeableWorker {
     const left = this.toHandOver().length
     if (left > 0) return `handing over ${counted(left, 'partition')}`
     const open = this.#deps.rings.earlier.length
-    return open > 0 ? 'all handed over; waiting for others to say the same' : 'nothing to hand over'
+    return open > 0 ? 'all partitions handed over; waiting for the other members to finish' : 'nothing to hand over'
   }
 
   /** Partitions that are held here and owned by others only. */

@@ -37,7 +37,7 @@ export class HintDelivery extends WakeableWorker {
 
   status(): string {
     const { hints } = this.#deps.replica
-    if (hints.size === 0) return 'nobody has missed anything'
+    if (hints.size === 0) return 'no missed records to deliver'
     const doing = this.#delivering ? `delivering to ${this.#delivering}` : 'waiting for them to come back'
     return `${counted(hints.size, 'record was', 'records were')} missed by ${counted(hints.owners().length, 'member')}; ${doing}`
   }

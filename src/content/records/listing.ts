@@ -101,7 +101,7 @@ export async function historyOf(
         }
       } catch (error) {
         signal?.throwIfAborted()
-        deps.log.debug(`${peer} did not tell the history of '${key}': ${sentenceOf(error)}`)
+        deps.log.debug(`${peer} did not send the history of '${key}': ${sentenceOf(error)}`)
       }
     }),
   )
@@ -117,7 +117,7 @@ function checkedPage(
 ): Omit<Page, 'peer'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
   // An empty page that announces more would be requested forever.
-  if (!records.every(isAsked) || (more && records.length === 0)) throw invalid('a page that nobody has asked for')
+  if (!records.every(isAsked) || (more && records.length === 0)) throw invalid('a page of records that does not match the request')
   return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }
 }
 
@@ -139,7 +139,7 @@ async function askAll(
   await Promise.all(
     [...asked].map(async (peer) => {
       try {
-        if (membership.member(peer)?.liveness === 'dead') throw new Error('it is away')
+        if (membership.member(peer)?.liveness === 'dead') throw new Error('the peer is offline')
         pages.push(await ask(peer))
       } catch (error) {
         unreached.push(peer)

@@ -94,5 +94,5 @@ function accepted(answer: Answer): Answer {
 }
 
 function ringChanged(): RecordsError {
-  return new RecordsError('RING_CHANGED', 'members join or leave at this moment; try again', { retryable: true })
+  return new RecordsError('RING_CHANGED', 'members are joining or leaving the cluster; try again', { retryable: true })
 }

@@ -76,7 +76,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
   opening.defer(() =>
-    dots.close().catch((error) => log.warn(`the store was not closed in order: ${sentenceOf(error)}`)),
+    dots.close().catch((error) => log.warn(`the store was not closed cleanly: ${sentenceOf(error)}`)),
   )
   const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
@@ -152,7 +152,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   gossip = opening.use(new Gossip(components, (news) => void handleGossip(components, coordinator, news)))
   opening.defer(
     membership.onChange(({ view }) => {
-      if (view) void rings.update().catch((error) => log.warn(`the ring was not kept: ${sentenceOf(error)}`))
+      if (view) void rings.update().catch((error) => log.warn(`could not save the ring: ${sentenceOf(error)}`))
       if (view) handOff.wake()
       hints.wake()
       catchUp.wake()
@@ -189,7 +189,7 @@ async function handleGossip(
       watchers.notify(key, received)
     }
   } catch (error) {
-    log.debug(`news of '${key}' were of no use: ${sentenceOf(error)}`)
+    log.debug(`could not apply the announced change of '${key}': ${sentenceOf(error)}`)
   }
 }
 
@@ -248,7 +248,7 @@ export class Records implements AsyncDisposable {
     if (value.byteLength > limits.recordValueBytesMax)
       throw new RecordsError(
         'VALUE_TOO_LARGE',
-        `a value may have ${limits.recordValueBytesMax} bytes and this one has ${value.byteLength}; add it as content and store its address`,
+        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has ${value.byteLength}; add it as content and store its address`,
       )
     return await this.#write(key, value, options)
   }

@@ -328,7 +328,7 @@ export class Replica {
     if (this.#stoodIn.size < recordLimits.hintsMax && !this.hints.isFull) return
     throw new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this peer keeps ${this.#stoodIn.size} records for members that are away, and takes no more until one is back`,
+      `this peer keeps ${this.#stoodIn.size} records for offline members, and accepts no more until one is back`,
       { retryable: true },
     )
   }

@@ -64,7 +64,7 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Promise<Answer> {
   const { membership, rings, layouts } = deps
   if (!membership.proven(from))
-    throw new RecordsError('NOT_MEMBER', 'this peer has not seen a proof that you are a member; join the cluster first')
+    throw new RecordsError('NOT_MEMBER', 'the contacted peer has not verified that you are a member; join the cluster first')
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
   layouts.noteRelease(from, stamp === undefined)
   if (epoch !== rings.epoch && ringMatters(request)) {
@@ -187,7 +187,7 @@ export async function act(
 // A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members.
 function requireComplete({ isIncomplete }: Readiness): void {
   if (!isIncomplete) return
-  throw new RecordsError('QUORUM_UNAVAILABLE', 'this store is new and has not met all other members yet', {
+  throw new RecordsError('QUORUM_UNAVAILABLE', 'this store is new and has not contacted all other members yet', {
     retryable: true,
   })
 }
@@ -195,7 +195,7 @@ function requireComplete({ isIncomplete }: Readiness): void {
 // Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
 function requireStay({ rings }: ServeDeps): void {
   if (rings.stays) return
-  throw new RecordsError('RING_CHANGED', 'this peer leaves the cluster and keeps nothing more for others', {
+  throw new RecordsError('RING_CHANGED', 'this peer is leaving the cluster and accepts no more records for other members', {
     retryable: true,
   })
 }

@@ -27,7 +27,7 @@ export async function hashesAt(
   for (let after = ''; ; ) {
     const answer = expect(await peers.ask(peer, { type: 'keys', partition, after }, options), 'keys')
     for (const [key, hash] of answer.keys) hashes.set(key, hash)
-    if (hashes.size > recordLimits.inPartitionMax) throw invalid('more records of one partition than there can be')
+    if (hashes.size > recordLimits.inPartitionMax) throw invalid('too many records for one partition')
     const last = answer.keys.at(-1)?.[0]
     if (!answer.more || last === undefined || compareByCodePoint(last, after) <= 0) return hashes
     after = last
@@ -65,7 +65,7 @@ export async function sendPartition(
     const request: Request = { type: 'put', missing: [], tells: true, ...part }
     const answer = expect(await deps.peers.ask(peer, request, options), 'kept')
     // A peer that is not an owner stores nothing. The ring has changed, and the worker's next step plans again.
-    if (!answer.isOwner) throw invalid('an answer of somebody who does not own the partition')
+    if (!answer.isOwner) throw invalid('an answer from a peer that does not own the partition')
     await takeNews(deps, records, answer.news)
   }
   return theirs
@@ -138,6 +138,6 @@ export function* inMessages<T>(items: Iterable<T>, recordOf: (item: T) => Carrie
 
 /** Narrows an answer to the expected type, or throws RECORD_INVALID. */
 export function expect<T extends Answer['type']>(answer: Answer, type: T): Answer & { type: T } {
-  if (answer.type !== type) throw invalid(`an answer of another kind than '${type}'`)
+  if (answer.type !== type) throw invalid(`an answer whose type is not '${type}'`)
   return answer as Answer & { type: T }
 }

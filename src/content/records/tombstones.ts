@@ -65,7 +65,7 @@ export class TombstoneCollector implements Worker {
       try {
         await this.#delete(rings.owners(partition), records, signal)
       } catch (error) {
-        this.#deps.log.debug(`removed keys of partition ${partition} are kept on: ${sentenceOf(error)}`)
+        this.#deps.log.debug(`removed keys of partition ${partition} could not be deleted yet: ${sentenceOf(error)}`)
       }
     }
     return later

@@ -272,7 +272,7 @@ export class Proposer {
     if (!missed) return true
     operation.round = Math.max(operation.round, ...rejections) + strictLimits.roundsSkipped
     if (rejections.length > 0 || this.#deps.layouts.stamp !== stampOf(layout)) return false
-    const counts = `wants ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
+    const counts = `needs ${missed.need} of ${missed.owners.length} owners and ${missed.votes} answered`
     const doubt = operation.change?.wasProposed ? ' (it may still take effect)' : ''
     const mayBePlain = operation.change?.isConditional === false && !strictPolicyOf(layout.policies, operation.key)
     const advice = absenceAdvice(

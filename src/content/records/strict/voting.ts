@@ -105,7 +105,7 @@ function presenceAdvice(view: View, absent: readonly Member[]): string {
   if (absent.some(({ presence }) => presence === undefined))
     return ". Writes do not wait for a machine on which 'potluck config presence sometimes' was run"
   if (doAllSleep(view.members))
-    return ". All machines vote until one that stays on has 'potluck config presence always'"
+    return ". Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on"
   const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
-  return doAllSleep(rest) ? ". A machine that is to take over alone needs 'potluck config presence always' first" : ''
+  return doAllSleep(rest) ? ". To let one machine take over alone, first run 'potluck config presence always' on it" : ''
 }
