@@ -56,7 +56,7 @@ export class AuditWorker implements Worker {
   }
 
   status(): string {
-    return `asked for proof of ${this.#passed + this.#failed} blocks since the start; ${this.#failed} were not proven`
+    return `audited ${this.#passed + this.#failed} blocks since the start; ${this.#failed} could not be verified`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

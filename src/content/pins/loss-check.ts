@@ -37,7 +37,7 @@ export class LossCheck implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#stop.abort(new Error('this peer stops'))
+    this.#stop.abort(new Error('this peer is stopping'))
     await this.#running
   }
 

@@ -261,7 +261,7 @@ const answer = rows('answer', 'kind', {
 export type Answer = TypeOf<typeof answer>
 
 const refuse = (what: string) =>
-  new PinsError('PIN_INVALID', `a member sent ${what} about pins; its potluck may be of another version`)
+  new PinsError('PIN_INVALID', `a member sent an invalid message about pins (${what}); it may run another version of potluck`)
 const bounds = { bytesMax: limits.callBytesMax, refuse }
 /** Reading throws PIN_INVALID. */
 export const requests = message(request, bounds)

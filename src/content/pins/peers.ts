@@ -41,7 +41,7 @@ export class PinClient {
         : answers.decode(await calls().call(peer, requests.encode(request), options))
     if (peer !== self) time.noteReading(peer, answer.nowMs)
     this.#usedBytes.set(peer, answer.usedBytes)
-    if (answer.kind !== kind) throw new PinsError('PIN_INVALID', `${peer} answered something else`)
+    if (answer.kind !== kind) throw new PinsError('PIN_INVALID', `${peer} sent an unexpected type of answer`)
     return answer as Answer & { kind: K }
   }
 

@@ -130,7 +130,7 @@ export function isGroup(pin: Pin | undefined): pin is GroupPin {
 }
 
 const version = 1
-const invalid = (what: string) => new PinsError('PIN_INVALID', `a peer or the disk gave ${what} for a pin`)
+const invalid = (what: string) => new PinsError('PIN_INVALID', `invalid pin from a peer or the disk: ${what}`)
 const versionedPin: Shape<Pin> = {
   // Older versions of potluck ignore the trailing fields that they do not know.
   pack: (pin) => [version, ...(pinRow.pack(pin as PinRow) as unknown[])],
@@ -175,7 +175,7 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   const pin = decodePin(bytes)
   if (isGroupKey(key) !== isGroup(pin)) throw invalid('the wrong kind of record')
   if (isGroup(pin)) return pin
-  if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key) throw invalid('another content')
+  if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key) throw invalid('a CID that does not match its key')
   return pin
 }
 
@@ -276,7 +276,7 @@ export function withRequest(
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
-      `${cid} has been pinned ${others.length} times; 'potluck pin rm' ends all of them`,
+      `${cid} has been pinned ${others.length} times, and cannot be pinned again; 'potluck pin rm' removes all of these pins`,
     )
   return {
     ...before,

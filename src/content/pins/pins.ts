@@ -472,7 +472,7 @@ function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: numb
   const members = possible === 1 ? '1 member' : `${possible} members`
   return new PinsError(
     'COPIES_UNAVAILABLE',
-    `${count} members shall hold ${cid}, and ${members} can${why === undefined ? '' : ` (${why})`}; it is pinned, and copied as far as possible`,
+    `${cid} needs ${count === 1 ? '1 copy' : `${count} copies`}, but only ${members} can hold it${why === undefined ? '' : ` (${why})`}; it is pinned, and gets as many copies as possible`,
     { retryable: true },
   )
 }

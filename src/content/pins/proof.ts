@@ -99,7 +99,7 @@ export async function allProve(
   const eachProves = async (samples: readonly Sample[]) => {
     const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
     const failed = members.filter((_, index) => verdicts[index] === 'failed')
-    if (failed.length > 0) deps.log.warn(`${root} stays here: ${failed.join(', ')} could not prove to have it`)
+    if (failed.length > 0) deps.log.warn(`${root} is kept on this machine, because verification failed on ${failed.join(', ')}`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
   if (pick) return await eachProves([await randomSample(deps, root, members, signal, pick)])
@@ -158,7 +158,7 @@ export async function randomSample(
     return await withDeadline(clock, pinTimes.auditBlockMs, `getting a block of ${root}`, walk, { signal })
   } catch (error) {
     signal?.throwIfAborted()
-    log.debug(`nobody gave block ${sought.cid} of ${root} to ask for proof with: ${sentenceOf(error)}`)
+    log.debug(`could not fetch block ${sought.cid} of ${root} for an audit: ${sentenceOf(error)}`)
     return sought
   }
 }

@@ -73,7 +73,7 @@ async function recordOf(
   if (pin || !record.stale) return { record, pin }
   throw new PinsError(
     'PINS_UNREACHED',
-    `too few of those who know whether ${cid} is pinned answer; try again when they are back`,
+    `too few machines answered to determine whether ${cid} is pinned; try again when more are online`,
     { retryable: true },
   )
 }

@@ -77,7 +77,7 @@ export async function waitingAnywhere(
       if (waiting.doubt) progress.doubt = waiting.doubt
     } catch (error) {
       signal?.throwIfAborted()
-      log.debug(`${peer} did not say which of its pins wait: ${sentenceOf(error)}`)
+      log.debug(`${peer} did not report which of its pins lack copies: ${sentenceOf(error)}`)
       unreached.push(peer)
       // The first version of potluck refuses this request, which is no reason for doubt.
       if (!deps.upgrades.isOutdated(peer)) progress.doubt ??= 'silence'

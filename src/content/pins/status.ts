@@ -23,7 +23,7 @@ export function infoOf(
   })
   const holders = holdersOf({ report })
   const fetched = places.reduce((sum, { state, bytes }) => sum + (state === 'fetching' ? bytes : 0), 0)
-  const why = report ? report.why : 'the member that looks after it does not answer now'
+  const why = report ? report.why : 'the machine that keeps track of the copies does not answer'
   const endMs = endOf(pin)
   return {
     cid: pin.cid,

@@ -48,7 +48,7 @@ export async function askCoordinators(
     const asking = [...byPeer].map((one) =>
       ask(one).catch((error: unknown) => {
         signal?.throwIfAborted()
-        log.debug(`${one[0]} did not tell of its pins: ${sentenceOf(error)}`)
+        log.debug(`${one[0]} did not report on its pins: ${sentenceOf(error)}`)
       }),
     )
     await Promise.all(asking)
@@ -72,7 +72,7 @@ export async function reportToCoordinators(
         for (const progress of chunksOf(some, pinLimits.perMessage))
           await peers.ask(peer, { kind: 'report', progress }, 'noted')
     } catch (error) {
-      log.debug(`${peer} was not told of ${some.length} copies: ${sentenceOf(error)}`)
+      log.debug(`${peer} was not notified of ${some.length} copies: ${sentenceOf(error)}`)
     }
   }
   await Promise.all(
@@ -148,7 +148,7 @@ function holderOf(
   if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
-    return { peer, state: 'failing', doneBytes, why: 'it says that it holds everything, but could not prove it' }
+    return { peer, state: 'failing', doneBytes, why: 'the machine reports a complete copy, but the copy failed verification' }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
   // A member with a copy that is not in the record is about to be recorded, or released.
   if (answer.state === 'held' && !isNamed)
@@ -158,7 +158,7 @@ function holderOf(
       peer,
       state: 'failing',
       doneBytes,
-      why: 'it says that it holds everything, but has not proven it recently',
+      why: 'the machine reports a complete copy, but the copy has not been verified recently',
     }
   return { peer, state: answer.state, doneBytes, why }
 }
@@ -167,8 +167,8 @@ function awayText(peer: PeerId, presence: Presence): string {
   const leftMs = presence.goneInMs(peer)
   if (leftMs === undefined) return 'it does not answer'
   return leftMs === 0
-    ? 'it has been away for too long, and is being replaced'
-    : `it does not answer; it is replaced if it stays away for ${formatTime(Math.ceil(leftMs / 60_000) * 60_000)} more`
+    ? 'the machine has been offline for too long, so its copy is being replaced'
+    : `it does not answer; its copy will be replaced if it stays offline for ${formatTime(Math.ceil(leftMs / 60_000) * 60_000)} more`
 }
 
 /** Why there are fewer copies than wanted; undefined when nothing is in the way. */
@@ -191,9 +191,9 @@ function whyNot(
   if (!presence.seesMajority && !presence.mayAdd) {
     const { joined, seen } = presence.votes
     if (joined < presence.counted.joined)
-      return away('the other machines wait for those that stay on before they make more copies')
+      return away('copying is on hold, because too few of the always-on machines are online')
     return away(
-      `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} here, and others get copies only while more than half are`,
+      `only ${seen} of ${joined} machines ${seen === 1 ? 'is' : 'are'} online, and new copies are made only while more than half are online`,
     )
   }
   // A holder that is being replaced is not waited for.
@@ -202,7 +202,7 @@ function whyNot(
   const reason = holders.find(isWaitedFor)
   if (reason?.state === 'away')
     return away(
-      `${reason.peer} is ${presence.sleeps(reason.peer) ? 'asleep' : 'away'}; another gets a copy if it stays away`,
+      `${reason.peer} is ${presence.sleeps(reason.peer) ? 'offline (it is often off)' : 'offline'}; if it stays offline, another machine gets a copy`,
     )
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
   // Nothing is in the way if there are enough targets and one is at work. Otherwise a lack of space is reported, even
@@ -215,13 +215,13 @@ function whyNot(
     const unused = pin.pinRequests.some(({ offload }) => offload)
       ? ', and the machine that offloaded it is not used'
       : ''
-    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing; or add a machine, or unpin what is not needed`
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; run 'potluck doctor' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need`
     return { cause: 'room', why }
   }
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
   if (seen >= Math.min(copies, possible)) return possible >= copies ? undefined : onAll
   return away(
-    `${wantedText(copies)}, and of the ${possible} members that can hold it only ${seen} ${seen === 1 ? 'answers' : 'answer'} now`,
+    `${wantedText(copies)}, but only ${seen} of the ${possible} machines that can hold a copy ${seen === 1 ? 'is' : 'are'} online`,
   )
 }
 
@@ -231,7 +231,7 @@ export function tooLarge(
 ): { cause: Cause; why: string } {
   return {
     cause: 'room',
-    why: `it has ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
+    why: `the content needs ${formatSize(sizeBytes)}, and no member offers more than ${formatSize(largestRoom)}; ${spreadAdvice}`,
   }
 }
 
@@ -263,5 +263,5 @@ function onAllText(pin: Pin, possible: number): string {
   // If the pin belongs to a folder, the machines that have the folder open also have a copy.
   const having = pin.series?.others.length ?? 0
   const most = possible + having
-  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; others follow when more join`
+  return `${wantedText(copiesOf(pin) + having)}, and ${most} ${most === 1 ? 'member' : 'members'} can hold it; more copies are made when more machines join`
 }

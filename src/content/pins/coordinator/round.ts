@@ -74,7 +74,7 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
       }
     } catch (error) {
       if (signal.aborted) return
-      log.debug(`${peer} did not say how far it is: ${sentenceOf(error)}`)
+      log.debug(`${peer} did not report its progress: ${sentenceOf(error)}`)
       outcome.asked.push({ peer, answered: false })
       for (const { tracked } of list.slice(at)) {
         forgetAnswers(tracked, peer)
@@ -120,7 +120,7 @@ async function release(round: Round, peer: PeerId, list: { tracked: TrackedPin }
       }
     }
   } catch (error) {
-    log.debug(`${peer} was not told what it need not hold: ${sentenceOf(error)}`)
+    log.debug(`${peer} could not be asked to release its copies: ${sentenceOf(error)}`)
   }
 }
 

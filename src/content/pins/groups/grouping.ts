@@ -102,7 +102,7 @@ export class Grouping extends WakeableWorker {
   }
 
   status(): string {
-    if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are here'
+    if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are online'
     return (
       this.failure ??
       (this.#uncovered ? 'new blocks are being grouped' : `all blocks are in ${this.#set.records.size} groups`)

@@ -196,7 +196,7 @@ export class LiveSet implements StoredSet {
         continue
       }
       const isRead = await this.#read(key, pin, signal).catch((error: unknown) => {
-        log.debug(`the manifest of ${key} cannot be had now: ${sentenceOf(error)}`)
+        log.debug(`the manifest of ${key} is unavailable: ${sentenceOf(error)}`)
         return false
       })
       if (!isRead) this.#stale.add(key)

@@ -37,7 +37,7 @@ export const localRange = { from: prefix, to: 'manifest0' }
 export const localRows = message(
   row('group', { pin: bytes('pin', limits.recordValueBytesMax), isMine: flag, isPending: flag }),
   {
-    refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a group`),
+    refuse: (what) => new PinsError('PIN_INVALID', `invalid group record on the disk: ${what}`),
   },
 )
 
@@ -78,7 +78,7 @@ export class LocalGroups extends WakeableWorker {
   }
 
   status(): string {
-    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not proven elsewhere yet`
+    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not verified on another machine yet`
   }
 
   get(key: string): LocalGroup | undefined {

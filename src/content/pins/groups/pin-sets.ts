@@ -120,7 +120,7 @@ export class PinSets extends WakeableWorker {
           if (builder.has(cid)) return undefined
           const blockBytes = store.sizeOf(cid)
           if (kind === 'unreadable' || blockBytes === undefined)
-            throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not here`)
+            throw new PinsError('NOT_KEPT', `block ${cid} of ${root} is not on this machine`)
           if (!builder.fits(kind, blockBytes)) return builder.seal(kind).then(() => builder.add(cid, kind, blockBytes))
           builder.add(cid, kind, blockBytes)
           return undefined

@@ -30,7 +30,7 @@ const compaction = row('compaction', {
 })
 type Compaction = TypeOf<typeof compaction>
 const rows = message(compaction, {
-  refuse: (what) => new PinsError('PIN_INVALID', `the disk gave ${what} for a compaction`),
+  refuse: (what) => new PinsError('PIN_INVALID', `invalid compaction record on the disk: ${what}`),
 })
 
 export class Upkeep {
@@ -225,7 +225,7 @@ export class Upkeep {
         this.#joined.set(key, cid)
       } catch (error) {
         signal.throwIfAborted()
-        log.debug(`the state ${subject} of ${key} cannot be had now: ${sentenceOf(error)}`)
+        log.debug(`the state ${subject} of ${key} is unavailable: ${sentenceOf(error)}`)
       }
     }
   }

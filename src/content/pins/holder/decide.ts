@@ -66,10 +66,10 @@ export function admit(
   replica: Replica | undefined,
   { self, space, refusal }: { self: PeerId; space: Space; refusal: string | undefined },
 ): Admission {
-  if (!replica && isTrash(pin)) return { action: 'refuse', why: 'it has been removed' }
+  if (!replica && isTrash(pin)) return { action: 'refuse', why: 'the content has been removed' }
   // An excluded member is asked only to take over from the last holder, or because it was a holder before.
   if (others === 0 && pin.group?.placement.excluded.includes(self) && !replica?.wasHeld)
-    return { action: 'refuse', why: 'the folder is lean or partial there', releases: true }
+    return { action: 'refuse', why: 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)', releases: true }
   const isPreferred = pin.group?.placement.preferred.includes(self) === true
   const needsSpace = !replica && !isPreferred
   if (needsSpace && refusal !== undefined) return { action: 'refuse', why: refusal }
@@ -136,5 +136,5 @@ export function isFailing({ isHeld }: Replica, { why }: FetchState): boolean {
 
 export function noRoom(needBytes: number, { usedBytes, comingBytes, capacity }: Space): string {
   const leftBytes = Math.max(0, capacity - usedBytes - comingBytes)
-  return `it needs ${formatSize(needBytes)} more here, and of the ${formatSize(capacity)} that this member gives ${formatSize(leftBytes)} are free`
+  return `the copy needs ${formatSize(needBytes)} more, but only ${formatSize(leftBytes)} of the machine's ${formatSize(capacity)} capacity is free`
 }

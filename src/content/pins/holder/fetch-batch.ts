@@ -20,14 +20,14 @@ export async function fetchBatch(
   { replicas, sources, isAborted, signal }: Batch,
 ): Promise<void> {
   const sizeBytes = replicas.reduce((sum, replica) => sum + replica.sizeBytes, 0)
-  if (room.verdict(sizeBytes) !== 'fits') throw new PinsError('NO_ROOM', 'there may be no space for all of them')
+  if (room.verdict(sizeBytes) !== 'fits') throw new PinsError('NO_ROOM', 'there may be no space for the whole batch of pins')
   using lease = store.lease(`hold ${replicas.length} pins`, { isHeld: true })
   using reservation = room.reserve(sizeBytes, lease)
   const { controller, detach } = linkedController(signal)
   using _detaching = { [Symbol.dispose]: detach }
   const onProgress = (): void => {
     const { bytes } = session.report()
-    if (bytes > sizeBytes) controller.abort(new PinsError('PIN_INVALID', 'one of them is larger than stated'))
+    if (bytes > sizeBytes) controller.abort(new PinsError('PIN_INVALID', 'a pin in the batch is larger than stated'))
     else reservation.noteReceived(bytes)
   }
   const roots = replicas.map(({ cid }) => cid)

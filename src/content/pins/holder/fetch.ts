@@ -200,7 +200,7 @@ export async function claimDisk(
       attempt.onDiskFull(bytes)
       throw new PinsError(
         'NO_ROOM',
-        `it needs ${formatSize(bytes)} more here, and the disk has ${formatSize(diskBytes)} free`,
+        `the copy needs ${formatSize(bytes)} more, and the disk has ${formatSize(diskBytes)} free`,
       )
     }
     if (!pendingWrites || bytes + pendingWrites.bytes <= diskBytes) return pendingWrites?.add(bytes)
@@ -223,6 +223,6 @@ async function reserveForGroup(
 }
 
 function largerThanStated({ sizeBytes }: Replica): PinsError {
-  const why = `it is larger than the ${formatSize(sizeBytes)} that its pin says; unpin it, and pin it again`
+  const why = `the content is larger than the ${formatSize(sizeBytes)} recorded in its pin; unpin it, and pin it again`
   return new PinsError('PIN_INVALID', why)
 }

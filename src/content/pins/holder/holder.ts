@@ -177,7 +177,7 @@ export class Holder extends WakeableWorker {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelRecheck?.()
-    for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer stops')
+    for (const replica of this.#fetching.keys()) this.#abort(replica, 'this peer is stopping')
     await Promise.all([...this.#running, this.losses[Symbol.asyncDispose]()])
   }
 
@@ -203,7 +203,7 @@ export class Holder extends WakeableWorker {
     let isUnlocked = false
     await holdings.noteRecord(replica, pin).catch((error: unknown) => {
       isUnlocked = pin.group?.locks !== undefined
-      log.debug(`${key} was not noted: ${sentenceOf(error)}`)
+      log.debug(`could not save the state of ${key}: ${sentenceOf(error)}`)
     })
     const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
     // After a failed audit, the request is repeated until the next audit. One full read answers them all.
@@ -267,7 +267,7 @@ export class Holder extends WakeableWorker {
     room.isRepairing = isRechecking
     holdings
       .noteRecheck(isRechecking)
-      .catch((error: unknown) => log.debug(`the check of all replicas was not noted: ${sentenceOf(error)}`))
+      .catch((error: unknown) => log.debug(`the check of all replicas was not recorded: ${sentenceOf(error)}`))
   }
 
   #recheck(replica: Replica): void {
@@ -285,7 +285,7 @@ export class Holder extends WakeableWorker {
     if (claimed.length === 0) return await this.#withdrawals
     for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
     const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
-      log.debug(`broken copies were not noted: ${sentenceOf(error)}`),
+      log.debug(`broken copies were not recorded: ${sentenceOf(error)}`),
     )
     this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
     await Promise.all([storing.then(() => this.wake()), this.#withdrawals])

@@ -71,7 +71,7 @@ export class Handover {
         if (isProven) this.#proven.set(key, own)
       } catch (error) {
         signal?.throwIfAborted()
-        log.debug(`whether ${key} is held by others is not known: ${sentenceOf(error)}`)
+        log.debug(`could not check whether other members hold ${key}: ${sentenceOf(error)}`)
       }
     }
     for (const batch of chunksOf(keys, pinLimits.writesInFlight)) await Promise.all(batch.map(proveOne))

@@ -56,7 +56,7 @@ export function isUntracked({ report, isBehind }: GroupState): boolean {
   return !report && !isBehind
 }
 
-export const untrackedText = 'some copies cannot be counted, because no connected machine has a record of them'
+export const untrackedText = 'the number of copies is unknown for some data, because no online machine reports where that data is stored; start any machines that are off'
 
 export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
@@ -141,7 +141,7 @@ export function withRecentCopies(verdict: Replication, states: readonly GroupSta
 const isHopeful = (state: ReportedHolder['state']): boolean => state !== 'failing' && state !== 'away'
 
 export function keptText(copiesWithAway: number): string {
-  return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are away` : ''
+  return copiesWithAway >= 2 ? `; ${copiesWithAway} machines have it, counting those that are offline` : ''
 }
 
 const worstFirst: readonly ReportedHolder['state'][] = ['away', 'failing', 'fetching', 'asked', 'held', 'full']
