@@ -36,7 +36,7 @@ export async function adoptFiles(
   }
   await catalog.change(() => {})
   log.warn(
-    `the catalog was empty: ${adopted} blocks were found again by their files; pins and small blocks are lost, add or fetch them again before 'potluck gc'`,
+    `the catalog was empty: ${adopted} blocks were recovered from their files; pins and small blocks are lost, so add or fetch them again before you run 'potluck gc'`,
   )
 }
 

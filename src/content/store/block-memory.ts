@@ -38,11 +38,11 @@ export class BlockMemory {
     return {
       bytes: slot.subarray(0, sizeBytes),
       hold: () => {
-        if (holders === 0) throw new Error('this memory may be in use by somebody else')
+        if (holders === 0) throw new Error('this memory was released and may have been reused')
         holders++
       },
       release: () => {
-        if (holders === 0) throw new Error('this memory was let go before')
+        if (holders === 0) throw new Error('this memory was already released')
         if (--holders === 0) this.give(slot)
       },
     }

@@ -133,7 +133,7 @@ export class Catalog implements AsyncDisposable {
     if (version > versionWithSlots)
       throw new StoreError(
         'HOME_TOO_NEW',
-        `${directory} was written by a newer potluck; use that one, or a newer one still`,
+        `${directory} was written by a newer potluck; upgrade potluck to that version or later`,
       )
     this.#isCurrent = version >= formatVersion
     for (const tag of version >= versionWithDisks ? diskTags : [])
@@ -430,6 +430,6 @@ function requireSupported(home: string): void {
   if (home.length > lengthMax)
     throw new StoreError(
       'STORE_FAILED',
-      `the path of a home is limited to ${lengthMax} characters on this system: ${home}`,
+      `the path of potluck's home directory is limited to ${lengthMax} characters on this system: ${home}`,
     )
 }

@@ -36,7 +36,7 @@ export function referenceChanged(cid: CID, path: string | undefined): StoreError
 
 /** The error for an unreadable catalog, with advice on recovery. */
 export function catalogDamaged(path: string, why: string, cause?: unknown): StoreError {
-  const out = `if the disk is sound, restore it from a backup, or move the folder away: large blocks are then found again by their files, but pins and small blocks are lost`
+  const out = `if the disk is healthy, restore the catalog from a backup, or move the 'catalog' directory away: large blocks are then recovered from their files, but pins and small blocks are lost`
   return new StoreError('CATALOG_DAMAGED', `the catalog ${path} cannot be read: ${why}; ${out}`, { cause })
 }
 
@@ -73,7 +73,7 @@ export function openError(error: unknown, path: string): StoreError {
   // LMDB passes on the numbers of the system's errors, and its own are negative.
   if (!syscall && !(typeof code === 'number' && code > 0)) return catalogDamaged(path, sentenceOf(error), error)
   const why = /no such device/i.test(sentenceOf(error))
-    ? "its file system has no shared memory maps, as with mergerfs. Nothing was changed: put the whole home on an ordinary disk, and use this one with 'potluck disk add'"
+    ? "its file system has no shared memory maps, as with mergerfs. Nothing was changed: put potluck's whole home directory on an ordinary disk, and add this file system with 'potluck disk add'"
     : sentenceOf(error)
   return new StoreError('STORE_FAILED', `the catalog ${path} cannot be opened: ${why}`, { cause: error })
 }

@@ -61,7 +61,7 @@ export class DiskHomeWatch implements HomeWatch {
     if (this.#failure) throw this.#failure
     if (this.#wasChecked) return
     if (fileAt(this.#catalog) !== this.#catalogFile)
-      this.#fail(`the home ${this.#home} was deleted, moved or replaced while it was in use`)
+      this.#fail(`potluck's home directory ${this.#home} was deleted, moved or replaced while it was in use`)
     this.#wasChecked = true
     queueMicrotask(() => {
       this.#wasChecked = false
@@ -73,7 +73,7 @@ export class DiskHomeWatch implements HomeWatch {
     // A missing directory was deleted and will be recreated. A dangling symbolic link means that its disk is absent.
     const isThere = lstatSync(this.#blocks, { throwIfNoEntry: false }) !== undefined
     if (isThere && tryStat(this.#blocks)?.dev !== this.#blocksDisk)
-      this.#fail(`${this.#blocks} lies on another disk than when this began to use it`)
+      this.#fail(`${this.#blocks} is no longer on the disk where potluck opened it`)
   }
 
   requireAll(): void {
@@ -84,7 +84,7 @@ export class DiskHomeWatch implements HomeWatch {
   }
 
   #fail(what: string): never {
-    const why = `${what}, and nothing is written there any more: start the peer again once the right home is in its place`
+    const why = `${what}, so potluck has stopped writing there; put the correct home directory in place, then start potluck again`
     this.#failure = new StoreError('HOME_GONE', why)
     this.#gone.resolve(this.#failure)
     throw this.#failure

@@ -91,7 +91,7 @@ export class MissingFiles implements Worker {
   #report({ blocks, bytes }: { blocks: number; bytes: number }): void {
     const what = blocks === 1 ? 'the file of 1 block is' : `the files of ${blocks} blocks are`
     this.#deps.log.warn(
-      `${what} gone from the folder 'blocks' (${formatSize(bytes)}): what other machines keep is fetched again, and adding the same files again brings back the rest`,
+      `${what} gone from the folder 'blocks' (${formatSize(bytes)}): data that other machines keep is fetched again; to restore the rest, add the same files again`,
     )
     this.#deps.onMissing()
   }

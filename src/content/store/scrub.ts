@@ -57,11 +57,11 @@ export class Scrub implements Worker {
     const { store, clock } = this.#deps
     const { bytes } = store.stats()
     const found = this.#problems === 0 ? '' : `; ${this.#problems} blocks were unreadable since the start`
-    if (!this.#cycle) return `about to read ${formatSize(bytes)} again`
+    if (!this.#cycle) return `about to check ${formatSize(bytes)} for damage`
     const { doneBytes, upTo, startedMs } = this.#cycle
-    if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} read again${found}`
+    if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} checked for damage${found}`
     const waitMs = Math.max(0, startedMs - clock.nowMs())
-    return `all blocks are read again ${waitMs === 0 ? 'from now' : `in ${formatTime(waitMs)}`}${found}`
+    return `the next check of all blocks starts ${waitMs === 0 ? 'now' : `in ${formatTime(waitMs)}`}${found}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -86,7 +86,7 @@ export class Scrub implements Worker {
 
   #report(cid: CID, problem: string): void {
     this.#problems++
-    this.#deps.log.warn(`found while reading blocks again: ${problem}`)
+    this.#deps.log.warn(`found while checking blocks for damage: ${problem}`)
     this.#deps.onRot(cid, problem)
   }
 

@@ -84,21 +84,21 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
   if (options.reference && (options.preserveMode || options.preserveMtime))
     throw new FilesError(
       'OPTION_CONFLICT',
-      'permissions and times are kept in leaves that no file has: add it without references',
+      'permissions and times cannot be preserved when adding by reference; choose one or the other',
     )
   const place = await realPath(resolve(path))
   const except = options.except && (await realPath(options.except))
   if (except && `${place}${sep}`.startsWith(`${except}${sep}`))
     throw new FilesError(
       'SPECIAL_FILE',
-      `'${path}' is in the home of this peer, which holds its secrets; it is not added`,
+      `'${path}' was not added: it is in potluck's home directory, which holds this machine's secrets`,
     )
   const stats = await describe(place)
   if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
   if (!stats.isFile() && !stats.isDirectory())
     throw new FilesError(
       'SPECIAL_FILE',
-      `'${path}' is a device, a pipe or a socket; to add what comes out of it, add '-'`,
+      `'${path}' is a device, a pipe or a socket; to add its output, pipe it into 'potluck add -'`,
     )
   await using lanes = new Lanes(limits.filesInFlightMax, options)
   const isLeftOut = leavingOut(options)
@@ -141,7 +141,7 @@ function added(run: AddRun, path: string, root: Part): Added {
 
 async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {
   const name = basename(resolve(path))
-  if (name === '') throw new FilesError('NAME_INVALID', `'${path}' has no name to wrap it under`)
+  if (name === '') throw new FilesError('NAME_INVALID', `'${path}' cannot be wrapped in a directory, because it has no name`)
   return await putDirectory({ profile: run.profile, writer: run }, [packed({ name, cid, tsize })])
 }
 
@@ -218,7 +218,7 @@ class Tree {
         this.#run.hidden++
         continue
       }
-      if (this.#except.has(path)) this.#run.skip(path, 'the home of this peer')
+      if (this.#except.has(path)) this.#run.skip(path, "potluck's home directory")
       else if (entry.isDirectory()) {
         folder.waiting++
         await this.#walk({ path, relative, name, parent: folder, entries: [], waiting: 1 }, depth + 1)

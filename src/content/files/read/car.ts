@@ -137,7 +137,7 @@ class CarInput {
       if (codeOf(error) === 'TRUNCATED')
         throw new FilesError(
           'CAR_TRUNCATED',
-          `the CAR is cut off: it ends after ${this.#pulledBytes} bytes, in the middle of something; get it again`,
+          `the CAR is cut off: it ends after ${this.#pulledBytes} bytes, in the middle of a header or block; download or export it again`,
         )
       if (codeOf(error) === 'FRAME_TOO_LARGE') throw invalid(this.offset, 'there is a length that is too large')
       throw error
@@ -163,7 +163,7 @@ async function readHeaders(input: CarInput): Promise<{ roots: CID[]; end: number
   const dataOffset = Number(view.getBigUint64(16, true))
   const end = dataOffset + Number(view.getBigUint64(24, true))
   if (dataOffset < input.offset || !Number.isSafeInteger(end))
-    throw invalid(input.offset, 'the header says that the data is where it cannot be')
+    throw invalid(input.offset, 'the header gives an invalid position for the data')
   while (input.offset < dataOffset) await input.some(dataOffset - input.offset)
   const inner = await readHeader(input)
   if (inner.version !== 1 || input.offset > end) throw invalid(dataOffset, 'there is no CAR version 1 inside')
@@ -176,7 +176,7 @@ async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] }
     throw codeOf(error) === 'CAR_INVALID' ? notCar('it does not begin with a header') : error
   })
   if (length === 0 || length > fileIoLimits.carHeaderBytesMax)
-    throw notCar(`it begins with a header of ${length} bytes, and the most is ${fileIoLimits.carHeaderBytesMax}`)
+    throw notCar(`it begins with a header of ${length} bytes, and the limit is ${fileIoLimits.carHeaderBytesMax}`)
   // A header is a CBOR map of one or two entries. Checking that first distinguishes a truncated CAR from another
   // format.
   const kind = await input.exact(1)
@@ -186,7 +186,7 @@ async function readHeader(input: CarInput): Promise<{ version: 1; roots: CID[] }
   if (version === 1 && Array.isArray(roots) && roots.every((root) => CID.asCID(root)))
     return { version, roots: roots.map((root) => CID.asCID(root)!) }
   if (version === 2 && roots === undefined && start === 0) return { version }
-  throw notCar('its header is not one of version 1 or 2')
+  throw notCar('its header is not of version 1 or 2')
 }
 
 function decodeHeader(bytes: Uint8Array): { version?: unknown; roots?: unknown } | undefined {

@@ -106,7 +106,7 @@ function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: nu
     return node.links.map(({ name, cid, tsize }) => ({ ...at, cid, tsize, path: inside(name), kind: 'entry' as const }))
   if (node.type !== 'shard') throw notDirectory(block, at.shardDepth)
   if (at.shardDepth >= levelsMax(node.slotBits))
-    throw new FilesError('DAG_INVALID', `block ${block.cid} is deeper in its folder than hashes reach`)
+    throw new FilesError('DAG_INVALID', `block ${block.cid} is nested too deeply in a sharded directory`)
   const digits = slotDigits(node.slotBits)
   return node.links.map(({ name, cid, tsize }) =>
     name.length > digits
@@ -118,5 +118,5 @@ function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: nu
 function notDirectory(block: Block, shardDepth: number): FilesError {
   return shardDepth === 0
     ? new FilesError('NOT_DIRECTORY', `${block.cid} is not a folder`)
-    : new FilesError('DAG_INVALID', `block ${block.cid} is not the part of a folder that it should be`)
+    : new FilesError('DAG_INVALID', `block ${block.cid} is not a valid shard of its directory`)
 }

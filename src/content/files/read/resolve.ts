@@ -96,7 +96,7 @@ async function findInShards(
     const node = unixfsOf(block)
     const slot = node.type === 'shard' ? slotAt(hash, depth, node.slotBits) : undefined
     if (node.type !== 'shard' || slot === undefined)
-      throw new FilesError('DAG_INVALID', `block ${block.cid} is not the part of a folder that it should be`)
+      throw new FilesError('DAG_INVALID', `block ${block.cid} is not a valid shard of its directory`)
     const link = node.links.find((link) => link.name.slice(0, slotDigits(node.slotBits)) === slot)
     if (!link || link.name !== slot) return link?.name === slot + name ? link : undefined
     block = await reader.get(link.cid, options)

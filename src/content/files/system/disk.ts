@@ -205,7 +205,7 @@ export async function readSmall(path: string, mostBytes: number): Promise<Uint8A
   const descriptor = await openToRead(path)
   try {
     const stats = await describeOpen(descriptor, path)
-    const problem = !stats.isFile() ? 'no file' : stats.size > mostBytes ? 'too large' : undefined
+    const problem = !stats.isFile() ? 'not a regular file' : stats.size > mostBytes ? 'too large' : undefined
     if (problem) throw new FilesError('SPECIAL_FILE', `'${path}' is ${problem}`)
     return (await readAt(descriptor, path, 0, stats.size)) ?? new Uint8Array(0)
   } finally {

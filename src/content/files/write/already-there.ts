@@ -61,7 +61,7 @@ async function requireReplaceable(path: string, stats: Stats): Promise<void> {
 /** Creates a symbolic link; false if an identical one exists. Throws DAG_INVALID, TARGET_EXISTS, SPECIAL_FILE. */
 export async function placeLink(path: string, target: Uint8Array, { overwrite = false }): Promise<boolean> {
   if (target.byteLength === 0 || target.includes(0))
-    throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has a target that no link can have`)
+    throw new FilesError('DAG_INVALID', `the symbolic link '${path}' has an invalid target`)
   const stats = await describe(path)
   if (stats?.isSymbolicLink() && Buffer.compare(await readLink(path), target) === 0) return false
   if (stats && !stats.isDirectory()) await requireReplaceable(path, stats)

@@ -31,7 +31,7 @@ export async function fillFrom(
     else if (!(await file.has(leaf)))
       await use(cid, async (block) => {
         if (block.bytes.byteLength !== length)
-          throw new FilesError('DAG_INVALID', `block ${cid} is not the ${length} bytes of a file it should be`)
+          throw new FilesError('DAG_INVALID', `block ${cid} does not contain the expected ${length} bytes of file data`)
         await file.write(offset, block.bytes, { isAligned: block.memory !== undefined })
       })
     onWritten?.(leaf)

@@ -26,7 +26,7 @@ function problemOf(name: string): string | undefined {
 // https://learn.microsoft.com/windows/win32/fileio/naming-a-file
 function windowsProblemOf(name: string): string | undefined {
   if (/[\\:*?"<>|\u0001-\u001f]/.test(name)) return 'it has characters that Windows does not allow'
-  if (/[. ]$/.test(name)) return 'it ends in a way that Windows does not allow'
+  if (/[. ]$/.test(name)) return 'it ends with a dot or a space, which Windows does not allow'
   if (/^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[\d¹²³]) *(\.|$)/i.test(name))
     return 'Windows reserves it for a device'
   return undefined

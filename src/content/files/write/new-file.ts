@@ -42,7 +42,7 @@ export class NewFile {
 
   /** The caller must not change the bytes until this resolves. `isAligned` means that their buffer is page-aligned. */
   async write(offset: number, bytes: Uint8Array, { isAligned = false } = {}): Promise<void> {
-    if (this.#ended) throw new FilesError('DISK_FAILED', `'${this.#path}' is no longer written`)
+    if (this.#ended) throw new FilesError('DISK_FAILED', `'${this.#path}' is no longer open for writing`)
     const write = this.#write(offset, bytes, isAligned && offset % pageBytes === 0 && bytes.byteLength >= directBytes)
     this.#writes.add(write)
     try {

@@ -28,7 +28,7 @@ const { encode, decode } = message(
     /** The wall time of the last write. */
     wroteMs: count('time'),
   }),
-  { refuse: (what) => new FilesError('DISK_FAILED', `the note of where pieces of files lie has ${what}`) },
+  { refuse: (what) => new FilesError('DISK_FAILED', `the saved index of downloaded file pieces has ${what}`) },
 )
 
 type Note = ReturnType<typeof decode>

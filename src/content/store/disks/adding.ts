@@ -75,12 +75,12 @@ async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPla
   const expected = added.find((disk) => disk !== known && disk.place.path === path)
   if (expected && !known)
     throw refused(
-      `the disk that was added at ${path} is not there; mount it, or give it up with 'potluck disk remove ${shellWord(path)} --lost' before you add another`,
+      `the disk that was added at ${path} is missing; mount it, or remove it as lost with 'potluck disk remove ${shellWord(path)} --lost' before you add another`,
     )
   if (known?.isReadable && known.place.path !== path)
     throw refused(`${path} is the disk ${known.place.path}, or a copy of it; unmount it there first`)
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
-  if (tag === undefined) throw refused(`a home can have at most ${diskTags.length} disks`)
+  if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
   const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
   // Accept a read-only disk that already has a marker, because its blocks can still be read.
   await host.mark(place, { disk: place.id, store: disks.registry.store, home: host.home }).catch((error: unknown) => {
@@ -95,13 +95,13 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
   const isCopy = marker.home !== host.home && (await host.isUsedBy(marker.home, marker.disk))
   if (marker.store === disks.registry.store && !isCopy) return
   throw refused(
-    `${path} is a disk of another home, ${marker.home}; remove it there, or give this home a directory of its own. If that home is gone for good, delete ${markerName} and potluck-${marker.disk} in it`,
+    `${path} is a disk of another potluck, whose home directory is ${marker.home}; remove the disk there, or choose a different directory. If that home directory is gone for good, delete ${markerName} and potluck-${marker.disk} in ${path}`,
   )
 }
 
 function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
-    throw refused(`${path} is inside the home; 'potluck disk add ${shellWord(host.home)}' adds the home itself`)
+    throw refused(`${path} is inside potluck's home directory; 'potluck disk add ${shellWord(host.home)}' adds the home directory itself`)
   for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
     if (isInside(path, place.path)) throw refused(`${path} is inside the disk ${place.path}`)
     if (isInside(place.path, path)) throw refused(`${path} contains the disk ${place.path}`)

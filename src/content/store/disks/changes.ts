@@ -122,9 +122,9 @@ export class DiskChanges {
     await disks.check()
     const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
-    if (!disk) throw new StoreError('DISK_UNKNOWN', `${given} is not a disk of this home; 'potluck disk ls' lists them`)
+    if (!disk) throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; 'potluck disk ls' lists them`)
     if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
-      throw refused("the home is the only place for blocks; add a disk first with 'potluck disk add PATH'")
+      throw refused("potluck's home directory is the only place where this machine stores data; add a disk first with 'potluck disk add PATH'")
     return disk
   }
 
@@ -157,7 +157,7 @@ export class DiskChanges {
     const lostBytes = disks.usedBytes(disk)
     if (!lost)
       throw refused(
-        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; bring it back, or give it up with 'potluck disk remove ${shellWord(path)} --lost'`,
+        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; reconnect it, or abandon the data on it with 'potluck disk remove ${shellWord(path)} --lost'`,
       )
     for await (const some of this.#blocksOn(disk))
       await catalog.change(() => {
@@ -225,7 +225,7 @@ export class DiskChanges {
       disks.change((registry) => {
         this.#requireRemoving(disk)
         if (disk !== disks.home && disks.usedBytes(disk) > 0)
-          throw refused(`${disk.place.path} has blocks again; try again`)
+          throw refused(`${disk.place.path} received new blocks while it was being removed; try again`)
         return this.#without(disk, registry)
       }),
     )
@@ -237,7 +237,7 @@ export class DiskChanges {
   #requireRemoving({ place, isReadable, state }: StoreDisk): void {
     const { disks, signal } = this.#deps
     signal.throwIfAborted()
-    if (disks.registry.removing !== place.tag) throw refused(`${place.path} was added again, which ends its removal`)
+    if (disks.registry.removing !== place.tag) throw refused(`${place.path} was added again, which cancels its removal`)
     if (!isReadable) throw refused(`${place.path} is ${stateWords[state]}; its removal continues when it is back`)
   }
 

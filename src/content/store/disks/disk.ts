@@ -151,13 +151,13 @@ export class StoreDisk {
       this.#retryAtMs = undefined
       return {
         state: 'missing',
-        why: marker ? 'another disk is at its path' : 'it is not mounted, or its marker is gone',
+        why: marker ? 'another disk is at its path' : 'it is not mounted, or its marker file is missing',
       }
     }
     if (marker.home !== host.home && (await host.isUsedBy(marker.home, place.id)))
       return {
         state: 'missing',
-        why: `the home ${marker.home} uses it; if this home replaces that one, rename that one`,
+        why: `another potluck, whose home directory is ${marker.home}, uses the disk; if this potluck replaces it, rename that directory`,
       }
     if (!(await host.hasDirectory(place))) return { state: 'failed', why: 'its directory of blocks is gone' }
     this.volume = await host.volume(place.path)
