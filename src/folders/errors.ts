@@ -24,19 +24,19 @@ export class FoldersError extends CodedError<FoldersErrorCode> {}
 
 /** The error for malformed data from a peer or the disk. */
 export function invalid(what: string): FoldersError {
-  return new FoldersError('FOLDER_INVALID', `a peer or the disk gave ${what} for a folder`)
+  return new FoldersError('FOLDER_INVALID', `invalid folder data from a peer or the disk: ${what}`)
 }
 
 /** The error for a restore to a time at which the path did not exist. */
 export function nothingThen(names: readonly string[]): FoldersError {
   const where = names.length === 0 ? 'in the folder' : `at '${names.join('/')}'`
-  const why = `there was nothing ${where} at that time; 'potluck folder versions' shows what there was, and when`
+  const why = `there was nothing ${where} at that time; 'potluck folder versions' lists the versions and their times`
   return new FoldersError('FOLDER_PATH_UNKNOWN', why)
 }
 
 export function unknownFolder(name: string): FoldersError {
   return new FoldersError(
     'FOLDER_UNKNOWN',
-    `there is no folder '${name}' here; 'potluck folder ls' shows all that this machine may read, a private one needs 'potluck folder grant' on a reader, and 'potluck pin restore NAME' brings back a removed one`,
+    `there is no folder '${name}' here; 'potluck folder ls' lists the folders that this machine may read. For a private folder, run 'potluck folder grant' on a machine that can write to it; for a removed folder, run 'potluck pin restore NAME'`,
   )
 }

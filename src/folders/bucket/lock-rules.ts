@@ -81,7 +81,7 @@ export function configured(
   const hasLock = before.hasLock || change.hasLock === true
   const after = { ...before, ...change, versioning: change.versioning ?? before.versioning, hasLock }
   if (hasLock ? after.versioning !== 'Enabled' : after.defaultRetention)
-    throw new FoldersError('BUCKET_STATE', 'a bucket with Object Lock must have versioning enabled, and keep it')
+    throw new FoldersError('BUCKET_STATE', 'a bucket with Object Lock must always have versioning enabled')
   if (change.defaultRetention) requirePeriod(endOf(change.defaultRetention, context.nowMs) - context.nowMs, context)
   return after
 }

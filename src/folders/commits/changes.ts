@@ -63,7 +63,7 @@ export async function answerAll(
   const doubtful = batch.filter(({ refusal, isOutvoted }) => refusal && isOutvoted)
   if (doubtful.length === 0) return
   const failure = await erase().catch((cause: unknown) => {
-    const why = `this write raced with another, and not all voters have confirmed the result; try again (${sentenceOf(cause)})`
+    const why = `this write raced with another, and not all voting members have confirmed the result; try again (${sentenceOf(cause)})`
     return new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
   })
   for (const { refusal, done } of doubtful) done.reject(failure ?? refusal!.error)

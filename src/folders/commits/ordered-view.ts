@@ -123,7 +123,7 @@ export class OrderedView {
     const away = holders.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'alive')
     if (!probed.isComplete || away.length > 0) {
       const advice = this.#deps.records.votes.advise([...away.map(({ peer }) => peer), ...probed.silent])
-      throw new RecordsError('QUORUM_UNAVAILABLE', `no machine that is here has the folder's last commit; ${advice}`, {
+      throw new RecordsError('QUORUM_UNAVAILABLE', `no online machine has the folder's last commit; ${advice}`, {
         retryable: true,
       })
     }

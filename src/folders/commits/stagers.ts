@@ -190,6 +190,6 @@ function shortage(
   const advice =
     "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .' (for a deleted bucket, 'potluck pin restore BUCKET' first); or raise 'capacity'"
   if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
-  const why = `${needs}, and too few that give space can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
+  const why = `${needs}, and too few machines that offer storage can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

@@ -206,7 +206,7 @@ export class Staging extends WakeableWorker implements Disposable {
     for (const [id, some] of Map.groupBy(due, ({ id }) => id))
       await this.#sweep(id, some, ageOf, signal).catch((error: unknown) => {
         signal.throwIfAborted()
-        log.debug(`the recent commits of ${id} stay: ${sentenceOf(error)}`)
+        log.debug(`the recent commits of ${id} cannot be released yet: ${sentenceOf(error)}`)
       })
     const delayMs = this.#staged.values().reduce<number>((least, one) => Math.min(least, ageOf(one) / 4), mostMs)
     return { next: 'later', delayMs: Math.max(firstMs, delayMs) }

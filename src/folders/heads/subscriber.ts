@@ -94,7 +94,7 @@ export class HeadSubscriber extends WakeableWorker {
   }
 
   status(): string {
-    return this.#failure ?? `knows what ${this.#joined.size} other machines have told`
+    return this.#failure ?? `has merged the changes of ${this.#joined.size} other machines`
   }
 
   /** Records a machine's head. Undefined: it has closed the folder and receives no further changes. */
@@ -289,7 +289,7 @@ export class HeadSubscriber extends WakeableWorker {
         this.#joined.set(peer, root.toString())
       } catch (error) {
         signal.throwIfAborted()
-        this.#failure = `what ${machine} has told cannot be had now: ${sentenceOf(error)}`
+        this.#failure = `the changes from ${machine} cannot be fetched now: ${sentenceOf(error)}`
         log.debug(this.#failure)
         if (this.#hasLeft(peer)) this.#formerDueMs.set(peer, clock.monotonicMs() + folderLimits.formerHeadMs)
       }
@@ -338,7 +338,7 @@ export class HeadSubscriber extends WakeableWorker {
     for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
       await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
-        log.debug(`what members keep of a folder cannot be had now: ${sentenceOf(error)}`)
+        log.debug(`the folder state that members store cannot be fetched now: ${sentenceOf(error)}`)
       })
     this.#keptAtMs = clock.monotonicMs()
   }

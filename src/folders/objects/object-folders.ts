@@ -131,7 +131,7 @@ export class ObjectFolders implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#stop.abort(new Error('this peer stops'))
+    this.#stop.abort(new Error('this peer is stopping'))
     for (const folder of this.#deps.folders.all()) await this.#committers.get(folder)?.idle()
   }
 

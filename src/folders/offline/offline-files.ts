@@ -71,7 +71,7 @@ export class OfflineFiles implements FolderDisk {
     const isWriting = this.#isBehind || this.#due.size > 0
     const missing: DiskStatus['missing'] = { files: this.#missing.size, bytes: this.#missingBytes }
     if (this.#missing.size > this.#due.size) {
-      missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no machine that answers has their content'
+      missing.why = this.#fetchError ? sentenceOf(this.#fetchError) : 'no reachable machine has their content'
       missing.cause = ['DISK_FULL', 'STORE_FULL'].includes(codeOf(this.#fetchError) ?? '') ? 'full' : 'other'
     }
     const state = isWriting ? 'writing' : 'watching'

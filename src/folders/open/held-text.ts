@@ -8,7 +8,7 @@ export const holdExplanations: Record<HoldReason, string> = {
   outdated: 'it is an earlier version, and was already in this directory',
   different: 'it differs from the folder, and was already in this directory',
   suspect: 'its content changed although its size and times did not, so it may be damaged',
-  rolledBack: 'this disk is older than when it was last synchronized',
+  rolledBack: 'this disk seems to have been rolled back since it was last synchronized',
 }
 
 export function heldProblems(held: Held | undefined): Problem[] {
@@ -18,5 +18,5 @@ export function heldProblems(held: Held | undefined): Problem[] {
 export function heldSummary(name: string, { files }: Held): string {
   const folder = shellWord(name)
   const subject = files === 1 ? '1 file is' : `${files} files are`
-  return `${subject} held; 'potluck folder accept ${folder}' shares what is on this disk, 'potluck folder revert ${folder}' follows the folder`
+  return `${subject} held; 'potluck folder accept ${folder}' shares the versions on this disk, 'potluck folder revert ${folder}' makes this disk match the shared folder`
 }

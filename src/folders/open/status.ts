@@ -50,7 +50,7 @@ export interface FolderStatus {
 }
 
 const unknown =
-  'the members of this cluster know no folder of this name: to give it to them, close it here and share it again'
+  'the members of this cluster know no folder of this name: to add the folder to the cluster, close it on this machine and share it again'
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
   const { state, disk, options: opened, self } = folder
@@ -88,7 +88,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
       (folder.isKnown === false
         ? unknown
         : on.isDeleting
-          ? 'files were deleted here, which is shared once the deleting has stopped'
+          ? 'files were deleted here; the deletions are shared once no more files are being deleted'
           : on.pending
             ? 'files that changed here are still being written or read'
             : on.held && heldSummary(opened.name, on.held)),
@@ -137,7 +137,7 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
   const { machine, peer, root, files, bytes, why, trouble } = head
   if (trouble !== undefined) return { machine, peer, files: undefined, bytes: undefined, why: trouble }
   if (root.toString() === state.root || peer === folder.replication.pushes.author)
-    return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing them' } : undefined
+    return files > 0 ? { machine, peer, files, bytes, why: why ?? 'it is writing the files to its disk' } : undefined
   // Comparing would fetch the other machine's state, which a paused or revoked folder must not do.
   if (folder.options.isPaused || folder.access === 'none') return undefined
   try {
@@ -147,7 +147,7 @@ async function behindOf(folder: OpenFolder, head: Head, options: Abortable): Pro
     const hasSameWrites = includes(its, state.state) && includes(state.state, its)
     if (hasSameWrites && files === 0) return undefined
     const lacks = await difference(state, its.top)
-    const away = folder.isAway(peer) ? 'is away, and ' : ''
+    const away = folder.isAway(peer) ? 'is offline, and ' : ''
     return { machine, peer, ...lacks, why: why ?? `it ${away}has not received the latest changes yet` }
   } catch {
     options.signal?.throwIfAborted()

@@ -222,7 +222,7 @@ class DecryptingSession implements FetchSession {
 }
 
 function unavailable(cid: CID): Error {
-  const why = `no machine that is here lists block ${cid} of this private folder`
+  const why = `no online machine lists block ${cid} of this private folder`
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }
 

@@ -106,6 +106,6 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
       for (const some of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(some.filter(isUseless))
     })
-    return { name: 'aliases of private blocks', status: () => 'removes those of deleted blocks', step }
+    return { name: 'aliases of private blocks', status: () => 'removes the aliases of deleted blocks', step }
   }
 }

@@ -33,7 +33,7 @@ export interface PrivateRecordsDeps {
 }
 
 const closedText = 'it has closed the folder'
-const rollbackText = 'a holder offers an older state of that machine than this one has seen, which is ignored'
+const rollbackText = 'an outdated state of the folder on that machine was received, and is ignored because a newer one is known'
 
 export class PrivateRecords extends FolderRecords {
   readonly #deps: PrivateRecordsDeps

@@ -55,20 +55,20 @@ export interface Recovered {
   substituted: string[]
 }
 
-export const lockedText = 'the holders have newer changes that this key does not open'
+export const lockedText = 'the machines that store the folder have newer changes that this key does not open'
 
 /** In the table of a recovered folder: the ID that it had before. */
 const sourceRow = 'recovered-from'
 
-export const rescueText = "For locked data, run 'potluck config lock.rescue true' on its holder, and add --at"
+export const rescueText = "For locked data, run 'potluck config lock.rescue true' on the machine that stores it, and add --at"
 
 /** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
 export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing): Promise<Source> {
   const first = await next()
   if (first.kind === 'refused') {
     const why = first.isRevoked
-      ? `the machine that printed this recovery key was revoked, and the key with it. ${rescueText}`
-      : 'that machine holds no folder for this recovery key; try the address of another holder'
+      ? `the machine that printed this recovery key was revoked, so the key is revoked too. ${rescueText}`
+      : 'that machine holds no folder for this recovery key; try the address of another machine that stores the folder'
     throw new FoldersError('RECOVERY_REFUSED', why)
   }
   const statement = first.kind === 'folder' ? decodeStatement(first.statement) : undefined
@@ -78,7 +78,7 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
   let frame = await next()
   for (; frame.kind === 'envelope'; frame = await next()) ring.take(id, frame.sealed)
   const name = ring.nameOf(id)
-  if (name === undefined) throw invalid('no keys, or altered ones,')
+  if (name === undefined) throw invalid('missing or altered keys')
   const records = new RecoveredRecords(ring, id)
   records.take(frame)
   return { id, name, ring, records, holders: [(receive) => receive(next)] }
@@ -217,7 +217,7 @@ class Download {
     if (result.found.length === 0 && isLocked)
       throw new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${lockedText}`)
     if (result.found.length === 0 && !isEmpty)
-      throw invalid('no complete list of files; try the address of another holder. Nothing was found')
+      throw invalid('no complete list of files; try the address of another machine that stores the folder')
     const ungrouped = result.ungrouped.map(({ root }) => root)
     const roots = result.found.flatMap(({ root }) => (ungrouped.includes(root) ? [] : root))
     return { roots, ungrouped, behind: result.behind, altered: this.#altered, isLocked }
@@ -227,7 +227,7 @@ class Download {
     const { id, name, ring, records, rejected, signal, onProgress } = this.#source
     await using writer = this.#store.writer(lease)
     for (let frame = await next(); ; frame = await next()) {
-      if (frame.kind === 'refused') throw new FoldersError('RECOVERY_REFUSED', 'the holder no longer accepts this key')
+      if (frame.kind === 'refused') throw new FoldersError('RECOVERY_REFUSED', 'the machine that stores the folder no longer accepts this key')
       if (frame.kind === 'end') {
         this.#absent = frame.absent
         return await writer.flush({ signal })
@@ -277,8 +277,8 @@ class Download {
     const [first, last] = [all[0], all.at(-1)].map((ms) => new Date(ms ?? 0).toISOString())
     const why =
       all.length > 0
-        ? `choose one of the holder's locked states with --at, from ${first} to ${last}`
-        : 'the holder has no locked state'
+        ? `choose one of that machine's locked states with --at, from ${first} to ${last}`
+        : 'that machine has no locked state of the folder'
     return new FoldersError('RECOVERY_INCOMPLETE', `nothing was recovered: ${why}`)
   }
 

@@ -27,7 +27,7 @@ export class RejectedChanges implements Worker {
   }
 
   status(): string {
-    return this.#suspect ? 'has changes that no writer has accepted' : 'has none'
+    return this.#suspect ? 'has changes that no writer has accepted' : 'has no rejected changes'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -49,7 +49,7 @@ export class SealedBlocks implements BlockStore {
     // Use a verified read: no other bytes may ever be encrypted under this block's key.
     const plain = await this.#deps.store.get(source.hidden, { ...options, isPassing: true }).catch((error: unknown) => {
       options.signal?.throwIfAborted()
-      throw new StoreError('NOT_FOUND', `block ${cid} cannot be made here any more`, { cause: error })
+      throw new StoreError('NOT_FOUND', `block ${cid} can no longer be recreated on this machine`, { cause: error })
     })
     try {
       return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))

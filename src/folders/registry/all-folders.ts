@@ -317,7 +317,7 @@ export class AllFolders implements AsyncDisposable {
     for (const one of await this.private.current())
       exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, request))
     if (exists)
-      throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; --name takes another name`)
+      throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; choose another name with --name`)
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
     for (const open of this.all())
       if (isPrivate || !this.plain.all().includes(open)) requireApart(request, open.options)

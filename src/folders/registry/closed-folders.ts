@@ -102,7 +102,7 @@ export class ClosedFolders extends WakeableWorker {
       await this.#release(one, allEnded, { signal }).catch((error: unknown) => {
         signal.throwIfAborted()
         isDone = false
-        log.debug(`what is kept of the closed folder ${one.name} stays for now: ${sentenceOf(error)}`)
+        log.debug(`the stored data of the closed folder ${one.name} cannot be released yet: ${sentenceOf(error)}`)
       })
     }
     return { next: 'later', delayMs: isDone ? folderLimits.leftEveryMs : folderLimits.headsEveryMs }

@@ -211,7 +211,7 @@ export class Folders implements AsyncDisposable {
       top = handle?.folder.state.state.top ?? top
     }
     if (top) return top
-    const why = `nothing of the folder '${name}' is known yet: it is empty, is being read for the first time, or its machines are away`
+    const why = `no files of the folder '${name}' are known yet: it is empty, its first scan is still running, or its machines are offline`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
@@ -427,7 +427,7 @@ export class Folders implements AsyncDisposable {
   }
 
   #requireRunning(): void {
-    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer has stopped, or left its cluster, meanwhile')
+    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer stopped or left its cluster during the operation')
   }
 
   #requireFree(request: OpenFolderRequest, except?: OpenFolder): void {

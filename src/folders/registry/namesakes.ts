@@ -34,8 +34,8 @@ export function ambiguousName(name: string, folders: readonly Namesake[]): Folde
  */
 export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
   const advice = isPrivateId(id)
-    ? `Use the other on a machine that has it open, or run 'potluck folder close ${id}' first`
-    : `If that one was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin, which keeps its files; 'potluck folder open' then merges them into the other`
+    ? `Use the other folder on a machine that has it open, or run 'potluck folder close ${id}' first`
+    : `If the open folder was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin machine, which keeps its files; 'potluck folder open' then merges them into the other folder`
   return new FoldersError(
     'FOLDER_EXISTS',
     `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. ${advice}`,

@@ -51,11 +51,11 @@ export function requireApart({ name, path }: OpenFolderRequest, open: OpenFolder
     throw new FoldersError('FOLDER_EXISTS', `the folder '${open.name}' is open here already,${whereIs(open)}`)
   if (path === undefined || open.path === undefined) return
   if (resolve(open.path) === resolve(path))
-    throw new FoldersError('FOLDER_EXISTS', `'${path}' is the folder '${open.name}' already`)
+    throw new FoldersError('FOLDER_EXISTS', `'${path}' is already shared as the folder '${open.name}'`)
   if (isWithin(open.path, path) || isWithin(path, open.path))
     throw new FoldersError(
       'FOLDER_EXISTS',
-      `'${path}' and '${open.path}' of the folder '${open.name}' are one in the other: a file has one folder`,
+      `'${path}' overlaps the folder '${open.name}' at '${open.path}'; one shared folder cannot be inside another`,
     )
 }
 
@@ -72,8 +72,8 @@ export function whereIs({ path }: Pick<OpenFolderRequest, 'path'>): string {
 export function nameTaken({ name, path }: OpenFolderRequest, here: string | undefined): FoldersError {
   if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
   const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
-  const why = here ? `is open here already, at ${here}` : `is there already: '${joining}' joins it`
-  return new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; --name takes another name`)
+  const why = here ? `is open here already, at ${here}` : `exists already: '${joining}' synchronizes this directory with it`
+  return new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; for a separate folder, choose another name with --name`)
 }
 
 /** Throws UPGRADE_NEEDED. */

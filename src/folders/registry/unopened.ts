@@ -35,7 +35,7 @@ export class UnopenedFolders implements Worker {
   }
 
   status(): string {
-    return `${this.#byName.size} folders are tried again`
+    return `retrying ${this.#byName.size} folders`
   }
 
   all(): Unopened[] {

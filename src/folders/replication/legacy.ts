@@ -164,7 +164,7 @@ export class LegacyStatePinner implements Worker {
   readonly #folder: KeptFolder
   /** The monotonic time since which all machines that have the folder open have been online. */
   #togetherSinceMs: number | undefined
-  #doing = 'about to look how many copies there are'
+  #doing = 'about to count the copies'
   #measured: Measured | undefined
 
   constructor(folder: KeptFolder, deps: LegacyReplicationDeps) {

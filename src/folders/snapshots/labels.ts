@@ -22,7 +22,7 @@ export function parseLabel(typed: unknown): string {
   if (!isLabel(label))
     throw new FoldersError(
       'SNAPSHOT_INVALID',
-      `a label has 1 to ${mapLimits.labelCharactersMax} characters, without '@', control characters, a leading '-' or spaces at its ends`,
+      `a label must have 1 to ${mapLimits.labelCharactersMax} characters, without '@', control characters, a leading '-' or spaces at its ends`,
     )
   if (/^(monthly|yearly|mass-change)-\d/.test(label))
     throw new FoldersError('SNAPSHOT_INVALID', `labels such as '${label}' are reserved for automatic snapshots`)

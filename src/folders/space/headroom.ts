@@ -83,7 +83,7 @@ export class Headroom {
       const space = await this.space()
       const why =
         space.reserveBytes === undefined
-          ? `the disk of the peer's home is full, apart from a reserve of ${formatSize(reserveOf(space))}`
+          ? `the disk with potluck's home directory is full, apart from a reserve of ${formatSize(reserveOf(space))}`
           : "the peer's disks are full or missing; see 'potluck disk ls'"
       throw new FilesError('DISK_FULL', why)
     }
