@@ -50,7 +50,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const { onlyHash = false, signal, onProgress } = given
   const isPinned = !onlyHash && (given.pin ?? true)
   if (!isPinned && hasClusterOptions(given))
-    throw new NodeError('REQUEST_INVALID', 'what is not pinned has no copies and no end')
+    throw new NodeError('REQUEST_INVALID', 'options for copies and expiry apply only to pinned content')
   requireValidPinRequest(pinning, given)
   const options = {
     ...given,

@@ -140,7 +140,7 @@ class OnlineContent implements Content {
 
   #opened(): FetchSession {
     // A session opened after disposal would never be closed.
-    if (this.#isOver && !this.#session) throw new NodeError('STOPPING', 'this content is no longer read')
+    if (this.#isOver && !this.#session) throw new NodeError('STOPPING', 'this read has already ended')
     this.#session ??= this.#open()
     return this.#session
   }

@@ -81,7 +81,7 @@ async function requireNoFolder({ store, environment, home }: DisksDeps, given: s
 
 function absolute(path: unknown): string {
   if (typeof path === 'string' && path !== '' && !path.includes('\0')) return resolve(path)
-  throw new NodeError('REQUEST_INVALID', 'a disk is named by the path of a directory')
+  throw new NodeError('REQUEST_INVALID', 'specify the disk by the path of its directory')
 }
 
 function diskInfo(status: DiskStatus): DiskInfo {

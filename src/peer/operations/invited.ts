@@ -62,7 +62,7 @@ export async function invitation(
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      "no machine could redeem this invite here: set 'potluck config listen' first",
+      "this machine has no address that an invited machine could connect to: set one with 'potluck config listen' first",
     )
   const granted = chosen && folders && (await foldersToGrant(folders, chosen, { signal }))
   const terms = {

@@ -438,7 +438,7 @@ export class LocalPeer implements Peer {
     const ref = typeof asked === 'object' ? undefined : asked
     const { preview, ...options } = typeof asked === 'object' ? asked : given
     if (preview !== undefined) {
-      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview is of all pins, not of one')
+      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview covers all pins, and cannot be limited to one')
       const { clock } = this.#deps
       const online = this.#needOnline()
       const components = requireMember(online.components)
@@ -502,7 +502,7 @@ export class LocalPeer implements Peer {
   #needFolders(): AllFolders {
     const { components, folders } = this.#needOnline()
     requireMember(components)
-    if (!folders) throw new NodeError('NO_MEMBER', 'this peer has become a member since it began: start it anew')
+    if (!folders) throw new NodeError('NO_MEMBER', 'this peer became a member after it started: restart the peer')
     return folders
   }
 

@@ -105,7 +105,7 @@ export async function requireUnnamed(
   const root = cid.toV1().toString()
   for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one' })) {
     if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
-    const what = `the name '${name}' shows it: 'potluck name rm ${name}' first, or --force`
+    const what = `the name '${name}' points to it; run 'potluck name rm ${name}' first, or use --force`
     throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
   }
 }

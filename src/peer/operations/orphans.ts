@@ -35,7 +35,7 @@ export async function manageOrphans(
   if (!before.some((orphan) => orphan.id === id))
     throw new NodeError(
       'REF_NOT_FOUND',
-      "no machine that answers has an orphan with this ID; 'potluck pin orphans' lists them",
+      "no reachable machine has an orphan with this ID; 'potluck pin orphans' lists them",
     )
   // Refuse to release an orphan whose pin or folder still exists, as happens if only some of its records were lost.
   const cid =

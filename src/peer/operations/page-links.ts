@@ -25,7 +25,7 @@ export class PageLinks {
   /** Throws API_FAILED. */
   link(): string {
     if (this.address === undefined)
-      throw new NodeError('API_FAILED', "this peer shows no page: one that 'potluck start' runs does")
+      throw new NodeError('API_FAILED', "the web page needs a peer that was started with 'potluck start'")
     const key = bytesToString(this.#random.bytes(24), 'base64url')
     this.#keys.set(key, this.#clock.monotonicMs() + operationTimes.pageLinkMs)
     for (const oldest of this.#keys.keys()) {

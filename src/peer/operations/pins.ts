@@ -63,7 +63,7 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
       `waiting for ${wait} of ${wanted} copies would never end; ask for --copies ${wait} too`,
     )
   if (expiresMs !== undefined && !(expiresMs > pinning.clock.nowMs() && expiresMs <= lastDateMs))
-    throw new NodeError('REQUEST_INVALID', 'a pin must end after it begins, and before the year 275760')
+    throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
   if (!pinning.components) throw new NodeError('NO_PEER', "copies need a running peer: start one with 'potluck start'")
   requireMember(pinning.components)
 }
@@ -176,7 +176,7 @@ async function handOver(
     for (;;) {
       const possible = holdersPossible(pinning, pinning.components?.members.self)
       if (possible < count)
-        throw new PinsError('COPIES_UNAVAILABLE', `${count} others shall hold it, and there are ${possible}`, {
+        throw new PinsError('COPIES_UNAVAILABLE', `too few other machines can store it (${count} needed, ${possible} available)`, {
           retryable: true,
         })
       const status = await pins.wait(cid, count, options)
@@ -185,7 +185,7 @@ async function handOver(
     }
   } catch (error) {
     if (codeOf(error) !== 'COPIES_UNAVAILABLE') throw error
-    const why = `${cid} stays here: ${sentenceOf(error)}`
+    const why = `${cid} stays on this machine: ${sentenceOf(error)}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true, cause: error })
   }
 }
@@ -218,7 +218,7 @@ export function unpinnedInfo(cid: string): PinInfo {
 /** Throws NOT_REMOVED. */
 export async function restorePin(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
   if (!(await clusterPins(pinning)?.restore(cid, options)))
-    throw new NodeError('NOT_REMOVED', `${cid} cannot be restored; 'potluck pin ls --removed' shows what can`)
+    throw new NodeError('NOT_REMOVED', `${cid} cannot be restored; 'potluck pin ls --removed' lists the pins that can be restored`)
   return await pinStatus(pinning, cid, options)
 }
 
@@ -270,7 +270,7 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const orphans = clusterPins(pinning)?.orphansHere()
   const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
     ? "the cluster has no record of it; 'potluck pin orphans' restores or releases it"
-    : orphans && 'kept on this peer alone: the others have not been told of it yet'
+    : orphans && 'kept on this peer alone: the other members do not know of this pin yet'
   return {
     ...nowhere,
     cid: cid.toString(),
@@ -325,7 +325,7 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinRequestOptions, st
   const possible = holdersPossible(pinning, offload ? self : undefined)
   const isHindered = places.some(({ state }) => state === 'full' || state === 'away' || state === 'failing')
   if (why !== undefined && isHindered && held < Math.min(status.copies, possible))
-    return { note: `${held} of ${status.copies} copies are made, and no more for now: ${why}` }
+    return { note: `${held} of ${status.copies} copies are made, and no more can be made for now: ${why}` }
   if (copies === undefined || copies <= possible) return {}
   const there = `${possible === 1 ? 'there is 1' : `there are ${possible}`}${offload ? ' other' : ''}`
   const members = possible === 1 ? 'member' : 'members'
@@ -334,5 +334,5 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinRequestOptions, st
 }
 
 function notPinned(cid: CID): NodeError {
-  return new NodeError('NOT_PINNED', `${cid} is not pinned; 'potluck pin ls' shows what is`)
+  return new NodeError('NOT_PINNED', `${cid} is not pinned; 'potluck pin ls' lists the pins`)
 }

@@ -55,7 +55,7 @@ export async function resolveRef(
   }
   throw new NodeError(
     'REF_NOT_FOUND',
-    `'${text}' leads through more than ${limits.ipnsDepthMax} names, perhaps in a circle`,
+    `'${text}' leads through more than ${limits.ipnsDepthMax} names, perhaps in a loop`,
   )
 }
 
@@ -104,7 +104,7 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
   if (named) return named
   throw new NodeError(
     'REF_NOT_FOUND',
-    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' show what there is`,
+    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' list the pins and names`,
   )
 }
 
@@ -150,7 +150,7 @@ async function resolvePinLabel(
   if (!pin) return undefined
   if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }
   const which = pins.map(({ cid, since }) => `${cid} (${since?.slice(0, 16).replace('T', ' ')})`).join(', ')
-  throw new NodeError('REQUEST_INVALID', `'${label}' may be any of ${pins.length}: say which by its CID, ${which}`)
+  throw new NodeError('REQUEST_INVALID', `'${label}' matches ${pins.length} pins; choose one by its CID: ${which}`)
 }
 
 function parseIpnsValue(text: string): boolean {
@@ -167,6 +167,6 @@ function contentRef(path: string, text: string): Ref {
     return parseRef(path)
   } catch (error) {
     const shown = path.length > 80 ? `${path.slice(0, 80)}…` : path
-    throw new NodeError('REF_NOT_FOUND', `'${text}' leads to '${shown}', which is no content path`, { cause: error })
+    throw new NodeError('REF_NOT_FOUND', `'${text}' leads to '${shown}', which is not a content path`, { cause: error })
   }
 }

@@ -74,7 +74,7 @@ async function* inTime<T>(
   source: (signal: AbortSignal) => AsyncIterable<T>,
 ): AsyncGenerator<T> {
   const { controller, detach } = linkedController(signal)
-  const cancel = clock.timer(operationTimes.routingMs, () => controller.abort(new Error('it took long enough')))
+  const cancel = clock.timer(operationTimes.routingMs, () => controller.abort(new Error('the search timed out')))
   try {
     yield* source(controller.signal)
   } catch (error) {

@@ -69,7 +69,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
         if (folder.access === 'none')
           throw new CoreError(
             'ROLE_REFUSED',
-            `this machine no longer reads '${folder.name}', so its recovery key would not work; print one on a reader`,
+            `this machine can no longer read '${folder.name}', so its recovery key would not work; print the key on a machine that has access`,
           )
         return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: true }) }
       }),
@@ -128,7 +128,7 @@ function machineNamed(
   given: string,
   { isFormerAllowed }: { isFormerAllowed: boolean },
 ): PeerId {
-  if (typeof given !== 'string') throw new NodeError('REQUEST_INVALID', 'say which machine')
+  if (typeof given !== 'string') throw new NodeError('REQUEST_INVALID', 'specify a machine')
   try {
     return memberNamed(components.members, machines.names, given).peer
   } catch (error) {
@@ -149,7 +149,7 @@ async function recover(
   const { needFolders, needOnline, environment, clock } = deps
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
-    throw new NodeError('REQUEST_INVALID', "say where the folder is held: --from and the holder's address")
+    throw new NodeError('REQUEST_INVALID', "give --from with the address of a machine that stores the folder")
   const [address, path] = [typedAddress(String(given.from)), await deps.placeOf(given.path)]
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const visitor = environment.visitor(deps, seedOf(key))
@@ -157,7 +157,7 @@ async function recover(
     if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED') throw error
     throw new FoldersError(
       'RECOVERY_REFUSED',
-      'that machine holds no private folder; try the address of another holder',
+      'that machine holds no private folder; try the address of another machine',
     )
   })
   const download = async (): Promise<Recovered> => {
@@ -173,8 +173,8 @@ async function recover(
   const reasons = outdatedReasons(recovered)
   if (reasons.length === 0) return { ...got, key: recoveryKey }
   const advice = recovered.isLocked
-    ? 'The machine that printed this key was removed; use a recovery kit or the key of a later reader'
-    : 'Try another holder'
+    ? 'The machine that printed this key was removed; use a recovery kit or a recovery key from a machine that had access later'
+    : 'Try another machine that stores the folder'
   throw new FoldersError(
     'RECOVERY_INCOMPLETE',
     `only an older state of '${got.name}' was recovered (${recoveredText(got)}): ${[...reasons, ...lossReasons(got), ...leftOutTexts(got)].join('; ')}. ${advice}. Recovering into the same directory again adds what is missing`,

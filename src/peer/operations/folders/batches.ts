@@ -54,7 +54,7 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
           const own = from.at(-1)!
           const { above, contents } = await targets.directory(target)
           const wanted = [...above, own].join('/')
-          if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is there already`)
+          if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is already in that directory`)
           const taken = contents.find(own)
           if (taken && !keepBoth) throw existsAlready([...above, taken.name])
           const free = taken ? numberedName(own, contents) : own
@@ -116,7 +116,7 @@ export function outermost(files: readonly string[]): string[] {
 /** Throws REQUEST_INVALID. */
 export function requireBatch(files: readonly unknown[]): void {
   if (!Array.isArray(files) || files.length > fileLimits.batchMax)
-    throw new NodeError('REQUEST_INVALID', `files must be a list of at most ${fileLimits.batchMax}`)
+    throw new NodeError('REQUEST_INVALID', `files must be a list of at most ${fileLimits.batchMax} entries`)
 }
 
 const errorsOfOneFile = [

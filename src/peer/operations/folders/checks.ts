@@ -67,7 +67,7 @@ function requireMatch(files: number, paths: readonly string[] | undefined): void
   if (files === 0 && paths)
     throw new FoldersError(
       'FOLDER_PATH_UNKNOWN',
-      "nothing at these paths waits for a decision; see 'potluck folder status'",
+      "no file at these paths is waiting to be accepted or reverted; see 'potluck folder status'",
     )
 }
 
@@ -98,7 +98,7 @@ function shownHeld({ reasons, ...held }: Held): HeldInfo {
 const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before', string> = {
   'early date': 'its date is before 1970, and other machines get 1970-01-01 until all members are upgraded',
   'syncthing rules':
-    "Syncthing's ignore rules apply on this machine, and what they match is neither shared nor received; rename the file to end that",
+    "Syncthing's ignore rules apply on this machine, and matching files are neither shared nor received; rename this file to turn the rules off",
   'left behind':
     'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; move or delete it',
   'ignored before':

@@ -96,7 +96,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
         if (original === undefined || !copy || copy.item.type === 'folder')
           throw new FoldersError(
             'FOLDER_PATH_UNKNOWN',
-            `'${file}' is not part of a conflict; 'potluck folder status' shows them`,
+            `'${file}' is not part of a conflict; 'potluck folder status' lists the conflicts`,
           )
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
         const gone = { names: pathOf(file), item: undefined }
@@ -187,8 +187,8 @@ async function placesIn(path: string, known: AllFolders): ReturnType<Methods['pl
 export function writable(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
-  const why = mode === 'send' ? 'writes nothing to its disk' : 'tells others of no changes'
-  throw new NodeError('REQUEST_INVALID', `this machine ${why} for the folder '${name}': change it on another one`)
+  const why = mode === 'send' ? 'send-only' : 'receive-only'
+  throw new NodeError('REQUEST_INVALID', `the folder '${name}' is ${why} on this machine; make the change on another machine`)
 }
 
 /** Splits a path into names, and drops empty ones and `.`: `./a//b/` gives `['a', 'b']`. */
@@ -200,7 +200,7 @@ export function pathOf(file = ''): string[] {
 export function newPath(file: string, levelsMax?: number): string[] {
   const names = pathOf(file)
   requireDepth(names.length, levelsMax)
-  if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'say what the file shall be called')
+  if (names.length === 0) throw new NodeError('REQUEST_INVALID', 'specify a name for the file')
   if (names.includes('..'))
     throw new FilesError(
       'NAME_INVALID',

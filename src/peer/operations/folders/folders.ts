@@ -100,7 +100,7 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
         requireFlag('lean', lean)
         const real = await environment.realPath(path)
         if (!(await environment.isDirectory(real)))
-          throw new FilesError('NOT_DIRECTORY', `'${path}' is not a folder; put it into one, and share that`)
+          throw new FilesError('NOT_DIRECTORY', `'${path}' is not a directory; move it into a directory, and share that directory`)
         await requireOutside(deps, real)
         const request = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
         const hasEntries = await environment.hasEntries?.(real)
@@ -279,7 +279,7 @@ async function requireOutside({ home, store, environment }: PeerFoldersDeps, pat
   if (!`${path}${sep}`.startsWith(`${await environment.realPath(home.path)}${sep}`)) return
   throw new FilesError(
     'SPECIAL_FILE',
-    `'${path}' is in the home of this peer, which holds its secrets; it is not shared`,
+    `'${path}' cannot be shared: it is in potluck's home directory, which holds secret keys`,
   )
 }
 
@@ -342,7 +342,7 @@ async function fullStatusOf(
     ...access,
     ...lockedOf(deps.needOnline().components, folder.ids),
     ...(converting && { converting }),
-    ...(converting && folder.isKnown === false && { why: 'changes are shared again once it is private here' }),
+    ...(converting && folder.isKnown === false && { why: 'changes are shared again once this machine has made the folder private' }),
   }
   return folderWithMounts(info, mounts)
 }

@@ -57,7 +57,7 @@ export function folderHistory(
         if (options.affectedOnly && (options.snapshot === undefined || output !== undefined))
           throw new NodeError('REQUEST_INVALID', '--affected-only needs --snapshot, and restores in place, without -o')
         if (options.locked && output === undefined)
-          throw new NodeError('REQUEST_INVALID', '--locked writes a copy; say where with -o')
+          throw new NodeError('REQUEST_INVALID', '--locked writes a copy; give its destination with -o')
         // When writing to `output`, ignore most errors here: locked states must stay readable without the cluster.
         try {
           await needFolders().requireUnambiguous(name, { signal })

@@ -32,7 +32,7 @@ export async function countWritten(
       written.files++
       written.size += item.sizeBytes
     } else if (++leftOut.files <= fileLimits.folderRestoredListed)
-      leftOut.listed.push({ path, why: lost?.has(path) ? 'the holders could not give all of it' : why })
+      leftOut.listed.push({ path, why: lost?.has(path) ? 'part of its content could not be fetched from the machines that store the folder' : why })
   }
   return { ...written, ...(leftOut.files > 0 && { leftOut }) }
 }

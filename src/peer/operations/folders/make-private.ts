@@ -40,9 +40,9 @@ export function requireConversionOptions(
 ): void {
   for (const flag of ['private', 'yes', 'dryRun'] as const) requireFlag(flag, options[flag])
   if (options.private === false)
-    throw new NodeError('REQUEST_INVALID', 'a private folder cannot be made plain; share a copy under another name')
+    throw new NodeError('REQUEST_INVALID', 'a private folder cannot be changed to a non-private folder; share a copy under another name')
   if (options.dryRun && !(options.private && isAlone))
-    throw new NodeError('REQUEST_INVALID', 'dryRun goes with private, and with no other setting')
+    throw new NodeError('REQUEST_INVALID', 'dryRun can only be used with private, and with no other setting')
 }
 
 /** Throws ROLE_REFUSED, FOLDER_UNKNOWN, UPGRADE_NEEDED, CONFIRMATION_NEEDED, DISK_FULL and FOLDER_PAUSED. */
@@ -73,7 +73,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
     throw withEnding(error, 'the folder is unchanged')
   })
   await untilMoved(deps, id, options).catch((error: unknown) => {
-    throw withEnding(error, "the peer keeps trying, and 'potluck folder status' shows how far it is")
+    throw withEnding(error, "the peer keeps trying, and 'potluck folder status' shows the progress")
   })
   await ownRecoveryKey(online, id, { isShown: false })
   return { changed: true, readers: readersIn(id), ...found }
@@ -94,7 +94,7 @@ async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, o
     const obstacle = await conversions.move(id, options.signal)
     if (!obstacle) break
     if (obstacle.waitingFor === 'access')
-      throw new FoldersError('FOLDER_PAUSED', 'another admin has made it private, and not granted it to this machine')
+      throw new FoldersError('FOLDER_PAUSED', 'another admin has made the folder private, and has not granted this machine access')
     await sleep(clock, times.folderBusyMs, options.signal)
   }
   if (conversions.successorOf(id) === undefined)

@@ -12,6 +12,6 @@ export function massChangeText(
   const where = machine === '' ? '' : ` on ${machine}`
   return {
     what: `mass change in ${name}: ${deleted + rewritten} of ${files} files were ${verb}${where}, from ${new Date(at).toLocaleString('sv')}`,
-    mend: `'${undo}' undoes it; if it was intended, 'potluck folder dismiss ${shellWord(name)} ${shellWord(snapshot)}' ends this report`,
+    mend: `'${undo}' undoes it; if it was intended, 'potluck folder dismiss ${shellWord(name)} ${shellWord(snapshot)}' dismisses this warning`,
   }
 }

@@ -52,5 +52,5 @@ const counted = (number: number, noun: string): string => `${number} ${noun}${nu
 
 export function trashText(names: readonly string[]): string {
   const listed = names.map((name) => JSON.stringify(name)).join(', ')
-  return `In the trash, and left out: ${listed}. 'potluck kit restore' with --trash brings back what the holders still have of that`
+  return `In the trash, and not restored: ${listed}. 'potluck kit restore' with --trash restores as much of that data as other machines still store`
 }

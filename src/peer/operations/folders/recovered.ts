@@ -48,6 +48,6 @@ export async function writtenOut(
 export function outdatedReasons({ isLocked, behind }: Recovered): string[] {
   return [
     ...(isLocked ? [lockedText] : []),
-    ...(behind.length > 0 ? [`the last changes of ${behind.join(', ')} are not on the holders that answered`] : []),
+    ...(behind.length > 0 ? [`the last changes of ${behind.join(', ')} are not on the machines that answered`] : []),
   ]
 }

@@ -44,7 +44,7 @@ export async function relocateIfAsked(
     if (from.startsWith(to + sep) && (await describe(from)))
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${to}' contains the folder's present directory, and all else in it would be shared`,
+        `'${to}' contains the folder's present directory, and everything else in it would be shared`,
       )
     await requireNoParent(folder, to, join(to, basename(from)))
     if (isMoving) await move(deps, name, { from, to }, options)
@@ -65,7 +65,7 @@ async function requireNoParent({ state }: OpenFolder, to: string, inner: string)
   if ((await knownIn(inner)) <= (await knownIn(to))) return
   throw new NodeError(
     'REQUEST_INVALID',
-    `the folder's files are in '${inner}', so give that path; with '${to}', all else in it would be shared`,
+    `the folder's files are in '${inner}', so give that path; with '${to}', everything else in it would be shared`,
   )
 }
 
@@ -94,7 +94,7 @@ async function move(
   if (inside !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${inside}' in the folder is a mount point or this peer's home; pause the folder, move its files yourself, and run this again`,
+      `'${inside}' in the folder is a mount point or potluck's home directory; pause the folder, move its files yourself, and run this again`,
     )
   if (await mayRename(from, to)) {
     await needFolders().relocate(name, { from, to, way: 'rename' })

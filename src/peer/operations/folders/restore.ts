@@ -84,7 +84,7 @@ export async function restoreInPlace(
   await untilWritten(folder)
   const { why: paused, failure } = folder.disk.status()
   const why = paused ?? failure
-  if (why !== undefined) return { ...restored, note: `nothing is written here for now: ${why}` }
+  if (why !== undefined) return { ...restored, note: `the restored files cannot be written to this machine's disk yet: ${why}` }
   const { leftOut } = await countWritten(folder, { clock, since, signal })
   return { ...restored, ...(leftOut && { leftOut, files: Math.max(0, restored.files - leftOut.files) }) }
 }
@@ -225,7 +225,7 @@ function unavailable(paths: string[]): FoldersError {
   const more = paths.length > named.length ? ` and ${paths.length - named.length} more` : ''
   return new FoldersError(
     'VERSION_UNAVAILABLE',
-    `nothing was restored, because no machine that is here has that version of ${named.join(', ')}${more}; start the machines that are away, or restore the other files with --skip-unavailable`,
+    `nothing was restored, because no online machine has that version of ${named.join(', ')}${more}; start the machines that are offline, or restore the other files with --skip-unavailable`,
     { retryable: true },
   )
 }

@@ -195,7 +195,7 @@ function accepting(folder: OpenFolder): OpenFolder {
   if (mode === 'both') return folder
   throw new CoreError(
     'ROLE_REFUSED',
-    `the folder '${name}' is ${mode}-only on this machine; upload through another one`,
+    `the folder '${name}' is ${mode}-only on this machine; upload through another machine`,
   )
 }
 

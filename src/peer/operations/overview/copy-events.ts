@@ -16,17 +16,17 @@ interface Names {
 const copies: Record<CopyKind, string> = {
   copy: 'its copy of',
   state: 'its last state of',
-  custody: 'what it had in custody of',
+  custody: 'the retained content of',
   lock: 'locked content of',
   written: 'its temporary copy of new content in',
 }
 
 const releases: Record<ReleaseReason, string> = {
-  proven: 'other machines are its holders',
+  proven: 'other machines store it',
   excluded: 'it is lean, partial or offloaded here',
-  grouped: 'its holders keep that from now on',
+  grouped: 'the machines chosen for its copies store it from now on',
   ended: 'it was removed or replaced',
-  expired: 'its period has ended',
+  expired: 'the period for keeping it has ended',
   released: 'an admin released it',
   withdrawn: 'it was withdrawn on this machine',
   unfinished: 'it could not be completed here',
@@ -35,18 +35,18 @@ const releases: Record<ReleaseReason, string> = {
 }
 
 const changes: Record<AdditionReason | RemovalReason, string> = {
-  new: 'that needed its first copies',
+  new: 'the content needed its first copies',
   open: 'it has the folder open',
-  server: 'it stays on, and passes changes between the others',
+  server: 'it is always on, and passes changes between the others',
   needed: 'a copy is missing or is being moved',
   left: 'it is no longer a member',
-  gone: 'it has been away for too long',
+  gone: 'it has been offline for too long',
   full: 'it has no room',
-  excluded: 'it is lean or partial, or has offloaded that',
-  unfit: 'it could not fetch or prove its copy',
-  displaced: 'enough machines come before it in the placement',
-  ended: 'that was removed or replaced',
-  grouped: 'that is stored as groups now',
+  excluded: 'it has the folder in lean mode or only in part, or has offloaded the content',
+  unfit: 'it could not fetch or verify its copy',
+  displaced: 'enough other machines are preferred for these copies',
+  ended: 'the content was removed or replaced',
+  grouped: 'the content is now replicated in groups of blocks',
 }
 
 /**
@@ -82,7 +82,7 @@ function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subject
   return {
     at: new Date(atMs).toISOString(),
     ...subject,
-    text: provers.length > 0 ? `${sentence}; copies were proven by ${provers.map(nameOf).join(', ')}` : sentence,
+    text: provers.length > 0 ? `${sentence}; copies were verified on ${provers.map(nameOf).join(', ')}` : sentence,
     ...(peerId && { peerId, machine: nameOf(peerId) }),
     copy: { change: entry.holder === undefined ? 'released' : entry.event, reason, provers: [...provers] },
   }

@@ -83,8 +83,8 @@ export function pinRemovedEntry({ cid, label, expires }: PinInfo): Happening | u
 const eventTexts: Record<MachineEvent['what'], string> = {
   joined: 'joined the cluster',
   left: 'has left the cluster',
-  away: 'is away',
-  back: 'is back',
+  away: 'went offline',
+  back: 'is back online',
 }
 
 export function ofMachine({ peer, atMs, what }: MachineEvent, nameOf: NameOf): Happening {

@@ -24,7 +24,7 @@ const kept = message(
     events: list('machine events', event, operationLimits.machineEventsMax),
     seen: list('seen machines', seen, limits.membersMax + limits.forgottenMax),
   }),
-  { refuse: (what) => new NodeError('HOME_INVALID', `the home has ${what} in its machine log`) },
+  { refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} in its machine log`) },
 )
 export type MachineLogState = ReturnType<typeof kept.decode>
 

@@ -12,7 +12,7 @@ const sample = row('space sample', { atMs: count('time'), usedBytes: count('size
 export type Sample = TypeOf<typeof sample>
 
 const samples = message(list('space samples', sample, operationLimits.spaceSamplesMax), {
-  refuse: (what) => new NodeError('HOME_INVALID', `the home has ${what} in its space log`),
+  refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} in its space log`),
 })
 
 /** `all` with a new sample: the last of each hour stays for a week, the last of each day for a year. Pure. */

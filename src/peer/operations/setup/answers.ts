@@ -106,7 +106,7 @@ async function mustJoin(
     if (!isOwn && (isOutside || members > 1 || network === 'open'))
       throw new NodeError(
         'IN_CLUSTER',
-        `this machine has joined another cluster, and setup never leaves one; run 'potluck ${isOutside ? 'join LINE' : 'leave'}' first, or use another --home`,
+        `this machine has joined another cluster, and setup never leaves one; run 'potluck ${isOutside ? 'join INVITE' : 'leave'}' first, or use another --home`,
       )
     if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return true
     const others = (await Array.fromAsync(peer.members({ signal })).catch(() => [])).filter(({ self }) => !self)

@@ -67,7 +67,7 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
     if (isUnmet && (await isEmpty(path)))
       throw notShared(
         path,
-        'this machine has not reached its cluster yet, and does not know its folders. Start a member',
+        'this machine has not reached its cluster yet, and does not know its folders. Start another machine of the cluster',
       )
     return [await shareNew(peer, { path, name, hidden }, options)]
   }
@@ -106,6 +106,6 @@ async function requireReceivable(path: string, folder: { name: string; path: str
   const merge = `, and 'potluck folder open ${shellWord(folder.name)} ${shellWord(path)}' merges the two`
   throw new NodeError(
     'REQUEST_INVALID',
-    `the cluster has a folder ${folder.name} already: 'potluck folder share ${shellWord(path)} --name NAME' shares this one apart${folder.path === null ? merge : ''}`,
+    `the cluster has a folder ${folder.name} already: 'potluck folder share ${shellWord(path)} --name NAME' shares this directory as a separate folder${folder.path === null ? merge : ''}`,
   )
 }

@@ -35,18 +35,18 @@ export async function checkFriend(
   { friend, rendezvous, hub, role = 'storage', zone, folders }: InviteOptions,
 ): Promise<string> {
   requireMayGrant({ friend, folders })
-  if (friend === undefined) throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' go with 'friend'")
+  if (friend === undefined) throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' can only be used with 'friend'")
   if (hub || role !== 'storage' || zone !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
-      "a friend's invite is for a storage machine in the zone of that name: give no role, zone or hub",
+      "a friend's invite is for a storage machine in a zone named after the friend: do not give a role, zone or hub",
     )
   if (rendezvous !== undefined) parseSetting('rendezvous', rendezvous, 'invite')
   const place = parseSetting('zone', friend, "the friend's name") as string
   if ([defaultZone, String((await peer.config('zone')).zone).toLowerCase()].includes(place.toLowerCase()))
     throw new NodeError(
       'REQUEST_INVALID',
-      `copies in the zone ${place} would not count as off-site; choose another name`,
+      `copies in zone '${place}' would not count as off-site; choose another name`,
     )
   return place
 }

@@ -65,7 +65,7 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
   const refuse = (why: string): never => {
     throw new NodeError(
       'REQUEST_INVALID',
-      `a friend's copies need a second home, but ${why}; run 'potluck --home DIRECTORY setup' with a new directory elsewhere`,
+      `a friend's copies need a second home directory for potluck, but ${why}; run 'potluck --home DIRECTORY setup' with a new directory elsewhere`,
     )
   }
   if ((await lstat(parent)).dev !== (await lstat(first.path)).dev) refuse(`${first.path} is a mount point`)

@@ -6,7 +6,7 @@ import { formatSize } from '../../../core/units.ts'
 const filesOf = ({ files = 0 }: WaitReason): string => (files === 1 ? '1 file' : `${files} files`)
 const peersOf = ({ peers = [] }: WaitReason): string => peers.join(', ')
 const copiesOf = ({ copies, wanted }: WaitReason): string =>
-  wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies proven`
+  wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies verified`
 
 const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   joining: () => 'this machine has not reached a member of its cluster yet',
@@ -29,7 +29,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   staged: () => 'changes in a mount cannot be shared',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
-  held: (reason) => `'potluck folder accept' or 'potluck folder revert' has to decide about ${filesOf(reason)}`,
+  held: (reason) => `decide about ${filesOf(reason)} with 'potluck folder accept' or 'potluck folder revert'`,
   writing: (reason) =>
     reason.files
       ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`
@@ -38,13 +38,13 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   full: () => 'the disk is full',
   deselecting: (reason) => `${filesOf(reason)} still to be removed after a change of the selection`,
   copying: (reason) => `${copiesOf(reason)}, and more are being made`,
-  holding: ({ bytes = 0 }) => `this machine is still fetching ${formatSize(bytes)} of replicas`,
-  away: (reason) => `${copiesOf(reason)}, because machines are away`,
+  holding: ({ bytes = 0 }) => `this machine is still fetching ${formatSize(bytes)} of copies to store for the cluster`,
+  away: (reason) => `${copiesOf(reason)}, because machines are offline`,
   room: (reason) => `${copiesOf(reason)}, because machines are full`,
   failing: (reason) => `${copiesOf(reason)}, because replication fails`,
-  untracked: () => 'its copies are not known',
+  untracked: () => 'the number of its copies is not known',
   lost: (reason) =>
-    `${reason.files ? filesOf(reason) : 'some blocks'} cannot be read from any machine that is here` +
+    `${reason.files ? filesOf(reason) : 'some blocks'} cannot be read from any online machine` +
     (reason.peers?.length ? `, but may be on ${peersOf(reason)}` : ''),
 }
 
