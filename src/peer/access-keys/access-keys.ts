@@ -153,7 +153,7 @@ export class AccessKeys implements PeerKeys {
       const { key, maker } = known
       if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
       if (key.isAdmin || key.isDevice)
-        throw invalid(`the key '${key.name}' worked only on the machine that made it; make a new one, and remove this`)
+        throw invalid(`the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`)
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
       if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
       // The key must not gain the rights of this machine, which becomes its creator.
@@ -313,7 +313,7 @@ export class AccessKeys implements PeerKeys {
     this.#deps.needMember()
     if (typeof name !== 'string' || !isMachineName(name) || isKeyId(name))
       throw invalid(
-        `the name of a key has letters, digits and punctuation, at most ${limits.machineNameBytesMax} bytes`,
+        `the name of a key must consist of letters, digits and punctuation, and have at most ${limits.machineNameBytesMax} bytes`,
       )
     if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
     const named = folders === undefined ? undefined : await this.#foldersNamed(folders, signal)

@@ -93,14 +93,14 @@ export interface Known {
 export const endings = {
   makerGone: 'the machine that made it is no longer a member',
   makerDemoted: 'the machine that made it has lost its rights',
-  makerRevoked: 'the machine that made it no longer reads its private folder',
-  exposed: 'a former reader of its private folder knows its secret',
+  makerRevoked: 'the machine that made it can no longer read its private folder',
+  exposed: 'a machine that has lost access to its private folder knows its secret',
 }
 export const refusals = {
   ...endings,
   storage: 'this is a storage machine',
   adminElsewhere: 'an admin key works only on the machine that made it',
-  unreadable: 'this machine does not read its private folder',
+  unreadable: 'this machine cannot read its private folder',
   damaged: 'its record is damaged',
 }
 export type Refusal = keyof typeof refusals

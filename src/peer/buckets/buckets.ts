@@ -140,7 +140,7 @@ class FolderBucket extends BucketReads implements Bucket {
 
   setDocument: Bucket['setDocument'] = async (name, content) => {
     if (content && content.byteLength > bucketLimits.documentBytesMax)
-      throw new NodeError('REQUEST_INVALID', `a bucket's rules take at most ${bucketLimits.documentBytesMax} bytes`)
+      throw new NodeError('REQUEST_INVALID', `a bucket's rules can have at most ${bucketLimits.documentBytesMax} bytes`)
     await this.#changeSettings(content && `a bucket's ${name} configuration`, async () => documentPuts(name, content))
   }
 
@@ -157,7 +157,7 @@ class FolderBucket extends BucketReads implements Bucket {
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
     if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
-      throw new NodeError('REQUEST_INVALID', `a key has between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`)
+      throw new NodeError('REQUEST_INVALID', `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`)
     const names = pathOfKey(key)
     requireOutsideRules(names)
     if (content) requireDepth(names.length)

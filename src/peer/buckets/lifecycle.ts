@@ -45,7 +45,7 @@ export class Lifecycle implements Worker {
   }
 
   status(): string {
-    return 'deletes what the lifecycle rules of buckets expire'
+    return 'deletes data that has expired under the lifecycle rules of buckets'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -54,7 +54,7 @@ export class Lifecycle implements Worker {
       if (folder.access === 'write' && folder.options.mode === 'both' && !folder.options.isPaused)
         await this.#check(objects!, folder, signal).catch((error: unknown) => {
           signal.throwIfAborted()
-          this.#deps.log.debug(`the lifecycle rules of '${folder.options.name}' wait: ${sentenceOf(error)}`)
+          this.#deps.log.debug(`the lifecycle rules of '${folder.options.name}' cannot be applied yet: ${sentenceOf(error)}`)
         })
     return whileActive(bucketLimits.lifecycleCheckMs)
   }

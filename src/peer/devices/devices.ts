@@ -93,7 +93,7 @@ export class Devices implements Worker, AsyncDisposable {
     return this.#turns.run(async () => {
       const { keys, clock, config } = this.#deps
       if (!this.#open)
-        throw new NodeError('API_FAILED', "this peer serves no devices: one that 'potluck start' runs does")
+        throw new NodeError('API_FAILED', "pairing a device needs a peer that was started with 'potluck start'")
       if (!config().devices)
         throw new NodeError('CONFIG_INVALID', "pairing is turned off; 'potluck config devices 0.0.0.0:0' turns it on")
       if (!(Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs))
@@ -169,7 +169,7 @@ export class Devices implements Worker, AsyncDisposable {
       await this.#turns.run(() => this.#reconcile(isDue))
       if (isDue) this.#lastWarning = ''
     } catch (error) {
-      const warning = `paired devices are not served: ${sentenceOf(error)}`
+      const warning = `paired devices cannot connect: ${sentenceOf(error)}`
       if (this.#open && warning !== this.#lastWarning) log.warn(warning)
       this.#lastWarning = warning
     }
@@ -263,6 +263,6 @@ export function notPaired(): NodeError {
  */
 export function wantsPairing({ pair, name, folders, readOnly, validMs }: UiOptions): boolean {
   if (!pair && [name, folders, readOnly, validMs].some((value) => value !== undefined))
-    throw new NodeError('REQUEST_INVALID', 'name, folders, readOnly and validMs need pair')
+    throw new NodeError('REQUEST_INVALID', 'name, folders, readOnly and validMs can only be used with pair')
   return Boolean(pair)
 }

@@ -28,7 +28,7 @@ const passedOn: ReadonlySet<string> = new Set<AnyErrorCode>([
 ])
 
 const full = 'the machine that runs potluck has no space left; free some there and try again'
-const unavailable = 'this is on other machines, which cannot be reached now; try again later'
+const unavailable = 'this content is on other machines, which cannot be reached now; try again later'
 
 const replacements: Partial<Record<AnyErrorCode, string>> = {
   DISK_FULL: full,

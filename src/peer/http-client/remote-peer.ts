@@ -225,6 +225,6 @@ function isAlive(pid: number): boolean {
 export const noPeer = "no peer is running: start one with 'potluck start'"
 
 function brokenOff(cause?: unknown): BaseError {
-  const why = 'the running peer broke off its answer; it may have stopped'
+  const why = 'the running peer closed the connection before its answer was complete; it may have stopped'
   return new BaseError('TRUNCATED', why, { retryable: true, cause })
 }

@@ -73,16 +73,16 @@ export class Links extends WakeableWorker implements PeerLinks {
       const madeMs = clock.nowMs()
       const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
       if (upload ? asItIsNow : maxSize !== undefined)
-        throw new NodeError('REQUEST_INVALID', 'only an upload link has a size limit, and it cannot show a snapshot')
+        throw new NodeError('REQUEST_INVALID', 'only an upload link has a size limit, and an upload link cannot point to a snapshot')
       if (expiresMs !== undefined && !(expiresMs > madeMs && expiresMs <= lastDateMs))
-        throw new NodeError('REQUEST_INVALID', 'a link must end after it begins, and before the year 275760')
-      if (password === '') throw new NodeError('REQUEST_INVALID', 'a password has at least one character')
+        throw new NodeError('REQUEST_INVALID', 'the expiry of a link must be in the future, and before the year 275760')
+      if (password === '') throw new NodeError('REQUEST_INVALID', 'a password must have at least one character')
       if ([ref, name ?? ''].some((text) => text.length > limits.refCharactersMax))
-        throw new NodeError('REQUEST_INVALID', `a REF or a name has at most ${limits.refCharactersMax} characters`)
+        throw new NodeError('REQUEST_INVALID', `a REF or a name can have at most ${limits.refCharactersMax} characters`)
       if (this.#active().length >= limits.linksMax)
         throw new NodeError(
           'REQUEST_INVALID',
-          `there are ${limits.linksMax} links already; 'potluck link rm' ends some`,
+          `there are ${limits.linksMax} links already; remove some with 'potluck link rm'`,
         )
       // This throws if there is no gateway, before a link is created that nobody could open.
       const base = await opening.base({ signal })
@@ -251,7 +251,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
           'REQUEST_INVALID',
-          `'${ref}' is neither a file nor a folder, and people could not look at it`,
+          `'${ref}' is neither a file nor a folder, so it cannot be shared with a link`,
         )
       const { pins } = resolved.space?.store ?? store
       const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))

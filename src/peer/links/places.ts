@@ -81,12 +81,12 @@ function reachOf(url: string): Place['for'] {
 
 const ranks = { machine: 0, home: 1, everybody: 2 }
 
-const ways = 'docs/reference/links.md says how everybody can: by a port, a web server with a certificate, or a hub'
+const ways = 'docs/reference/links.md explains how to make links work from the internet: with an open port, a web server with a certificate, or a hub'
 
 const howToOpen =
-  "'potluck config links.home 0.0.0.0:8103' opens links to your home network; docs/reference/links.md says how everybody can open them"
+  "'potluck config links.home 0.0.0.0:8103' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet"
 
-const noHomeAddress = `links.home is set, but does not answer at an address of a home network; ${ways}`
+const noHomeAddress = `links.home is set, but this machine does not answer at a local network address; ${ways}`
 
 /** Chooses the URL that the most people can reach, according to the probes. */
 export function verdictOf(
@@ -107,7 +107,7 @@ export function verdictOf(
     return {
       url,
       opens: 'machine',
-      note: `nobody could open ${url}, also not this machine: is a web server there, and does it pass on /link/? ${ways}`,
+      note: `no machine could open ${url}, not even this one: check that a web server runs there and forwards /link/ to potluck; ${ways}`,
     }
   const note = isHomeOpen && best.note === howToOpen ? noHomeAddress : best.note
   return { url: best.url, opens: best.opens, note }
@@ -134,16 +134,16 @@ function verdictAt(place: Place, tries: readonly ProbeResult[]): (Verdict & { pr
       url,
       opens: 'everybody',
       proofs,
-      note: `${outside?.by ?? others[0]?.by ?? 'this machine'} has opened it at its public address`,
+      note: `${outside?.by ?? others[0]?.by ?? 'this machine'} has reached the link at its public address`,
     }
   const [other] = others
   const asked = tries.filter(({ by }) => by !== undefined)
-  if (other) return { url, opens: 'home', proofs, note: `${other.by} has opened it; ${ways}` }
-  if (asked.length === 0) return { url, opens: 'home', proofs, note: `no other machine was there to try it; ${ways}` }
+  if (other) return { url, opens: 'home', proofs, note: `${other.by} has reached the link in a test; ${ways}` }
+  if (asked.length === 0) return { url, opens: 'home', proofs, note: `no other machine was available to test the link; ${ways}` }
   return {
     url,
     opens: 'machine',
     proofs,
-    note: `${asked[0]!.by} could not open it: a firewall on this machine may be in the way`,
+    note: `${asked[0]!.by} could not open the link: a firewall on this machine may be blocking it`,
   }
 }

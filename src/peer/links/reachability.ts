@@ -80,7 +80,7 @@ export class LinkReachability {
     if (gateway === undefined)
       throw new NodeError(
         'API_FAILED',
-        "no gateway runs on this machine, so nobody could open a link; 'potluck config gateway HOST:PORT' and a new start give it one",
+        "no gateway runs on this machine, so nobody could open a link; run 'potluck config gateway HOST:PORT' and restart the peer",
       )
     const nowMs = clock.monotonicMs()
     const [last, home] = [this.#last, this.home.address]

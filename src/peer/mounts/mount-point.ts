@@ -55,7 +55,7 @@ interface Arrival {
 export async function takeIn(from: string, to: string, copy: Arrival): Promise<void> {
   const [device, paths] = [(await fs.lstat(from)).dev, await Array.fromAsync(filesBelow(from))]
   const [open] = await filesInUse(paths.map((path) => join(from, path)))
-  if (open) throw refused(`a program is writing '${open}', which was saved while the mount was away`)
+  if (open) throw refused(`a program is writing '${open}', which was saved while the folder was not mounted`)
   const move = async (source: string, target: string): Promise<void> => {
     if (!(await describe(target))) await fs.mkdir(target, { mode: source === from ? 0o700 : 0o755 })
     await syncPath(dirname(target))

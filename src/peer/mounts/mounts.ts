@@ -90,8 +90,8 @@ export class Mounts implements AsyncDisposable {
     const { name, path, state } = info
     throw refused(
       state === 'unmounted'
-        ? `of the former mount of '${name}' at ${path}, ${stagedText(info)}; 'potluck wait' waits for that`
-        : `the folder '${name}' has a mount; run 'potluck unmount ${shellWord(path)}' first`,
+        ? `in the former mount of '${name}' at ${path}, ${stagedText(info)}; 'potluck wait' waits until all changes are shared`
+        : `the folder '${name}' already has a mount; run 'potluck unmount ${shellWord(path)}' first`,
     )
   }
 
@@ -127,7 +127,7 @@ export class Mounts implements AsyncDisposable {
 
   async #placeOf(given: unknown): Promise<string> {
     if (typeof given !== 'string' || given === '' || given.includes('\0'))
-      throw new NodeError('REQUEST_INVALID', 'a mount is named by the path of a directory')
+      throw new NodeError('REQUEST_INVALID', 'specify the mount by the path of its directory')
     if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
     const { environment } = this.#deps
     const path = await environment.futurePath(given)

@@ -44,7 +44,7 @@ export async function prepareDirectory(
   { path, volume }: MountRow,
   { withParents }: { withParents: boolean },
 ): Promise<boolean> {
-  requireApart(path, await environment.realPath(home.path), 'the home of this peer')
+  requireApart(path, await environment.realPath(home.path), 'the home directory of this peer')
   for (const { directory } of store.disks.places()) requireApart(path, directory, 'a disk of this peer')
   const table = store.table('folders')
   for (const folder of [table, ...privateTables(table)].flatMap(openRows))

@@ -59,7 +59,7 @@ function ofState({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId
     ? { what: stagedIn(info), mend: stagedAdvice(info) }
     : {
         what: `the folder ${name} cannot be mounted at ${path}: ${why}`,
-        mend: `'potluck mount ${shellWord(name)} ${shellWord(path)}${info.readOnly ? ' --read-only' : ''}' tries again now, and 'potluck unmount ${shellWord(path)}' gives it up`,
+        mend: `'potluck mount ${shellWord(name)} ${shellWord(path)}${info.readOnly ? ' --read-only' : ''}' tries again now, and 'potluck unmount ${shellWord(path)}' removes the mount`,
       }
   const summary = (it: string): string =>
     stagedWhy ? `changes in a mount of ${it} cannot be shared` : `${it} cannot be mounted`

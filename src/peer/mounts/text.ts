@@ -79,5 +79,5 @@ export function strandedAdvice({ readOnly, state, localIn, stranded }: MountInfo
     return 'a SQLite log may have commits that its database lacks: open and close the database if they belong together, or else move the log away'
   return readOnly || state !== 'mounted'
     ? `move them out of ${localIn}, or mount the folder for writing`
-    : 'a file with "incomplete" in its name is what a failed write has left: delete it, or rename it to share it'
+    : 'a file with "incomplete" in its name was left by a failed write: delete it, or rename it to share it'
 }

@@ -12,5 +12,5 @@ export type ThumbnailSize = keyof typeof thumbnailShapes
 /** Throws REQUEST_INVALID. */
 export function thumbnailSizeOf(given: unknown): ThumbnailSize {
   if (given === 'small' || given === 'large') return given
-  throw new NodeError('REQUEST_INVALID', 'the size of a thumbnail is small or large')
+  throw new NodeError('REQUEST_INVALID', 'the size of a thumbnail must be small or large')
 }

@@ -85,7 +85,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
   }
 
   status(): string {
-    return 'deletes those whose original is gone'
+    return 'deletes thumbnails whose original is gone'
   }
 
   readonly step: Worker['step'] = chore({ firstMs: limits.pruneEveryMs, everyMs: limits.pruneEveryMs }, () =>
