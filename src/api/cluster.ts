@@ -63,7 +63,12 @@ export type Visible = TypeOf<typeof visible>
 
 const joinPreview = object({
   ...broughtAlong,
-  origin: optional(word(['own', 'outdated', 'other'], "the invite's cluster; outdated: this machine's cluster, with an earlier secret")),
+  origin: optional(
+    word(
+      ['own', 'outdated', 'other'],
+      "the invite's cluster; outdated: this machine's cluster, with an earlier secret",
+    ),
+  ),
   storage: optional(flag('the invite is for a storage machine, which shares none of its own data')),
   disclosure: optional(text('what third parties learn; present if joining with the invite turns the rendezvous on')),
 })
@@ -101,7 +106,12 @@ const rotated = object({
       'the private folders that the excluded machines could read',
     ),
   ),
-  kits: optional(list(text(), 'the IDs of the recovery kits of the excluded machines, which get no new keys until a reader confirms them')),
+  kits: optional(
+    list(
+      text(),
+      'the IDs of the recovery kits of the excluded machines, which get no new keys until a reader confirms them',
+    ),
+  ),
 })
 export type Rotated = TypeOf<typeof rotated>
 
@@ -247,7 +257,8 @@ export const clusterOperations = {
   }),
   friendPreview: operation({
     path: 'invite/preview',
-    summary: "Preview a copy at a friend's house: the folders to make private, the keys and links affected, and what third parties would learn",
+    summary:
+      "Preview a copy at a friend's house: the folders to make private, the keys and links affected, and what third parties would learn",
     allows: 'manage',
     result: friendPreview,
   }),

@@ -35,7 +35,9 @@ export const diskOperations = {
     path: 'disk/add',
     summary: 'Store blocks on a disk; for a known disk, change its limit or its path, or cancel its removal',
     allows: 'manage',
-    positional: positional<[path: string]>({ path: path('an existing directory on the disk, or the home directory of the peer') }),
+    positional: positional<[path: string]>({
+      path: path('an existing directory on the disk, or the home directory of the peer'),
+    }),
     options: { size: optional(quantity('size', 'the most bytes to store there, at least 1 MB; 0 is no limit')) },
     result: object({ ...fields, known: flag('the disk had already been added') }),
   }),

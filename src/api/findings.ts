@@ -35,7 +35,10 @@ export const finding = object({
     ['files', 'changes', 'versions', 'pins', 'locks', 'key'],
     'what could not be recovered; `changes` are edits that are not shared yet',
   ),
-  loss: word(['none', 'machine', 'zone'], 'the loss that would make the data unrecoverable; `none` if the data is already unavailable'),
+  loss: word(
+    ['none', 'machine', 'zone'],
+    'the loss that would make the data unrecoverable; `none` if the data is already unavailable',
+  ),
   folder: optional(text()),
   message: text(),
   remedy: optional(remedy),

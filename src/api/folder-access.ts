@@ -33,7 +33,12 @@ const ofMachine = positional<[name: string, machine: string]>({
   ...byName.fields,
   machine: text('machine name, peer ID or a suffix of the peer ID'),
 })
-const changed = object({ name: text(), peerId: text<PeerId>(), changed: flag('false if nothing needed to change'), readers })
+const changed = object({
+  name: text(),
+  peerId: text<PeerId>(),
+  changed: flag('false if nothing needed to change'),
+  readers,
+})
 
 export const recoveredFields = {
   name: text(),

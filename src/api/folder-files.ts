@@ -85,7 +85,9 @@ export const fileOperations = {
       descending: optional(flag()),
       offset: optional(count('entries to skip')),
       limit: optional(count('default: 500')),
-      version: optional(text('the `version` of the earlier pages; if it is outdated, the skipped entries are returned as well')),
+      version: optional(
+        text('the `version` of the earlier pages; if it is outdated, the skipped entries are returned as well'),
+      ),
     },
     result: object({
       version: text('changes with the contents of the directory and with the order'),
@@ -118,7 +120,7 @@ export const fileOperations = {
     options: {
       modifiedMs: optional(integer('modification time, milliseconds since 1970; default: now')),
       wait: optional(
-        count('wait until the folder has this many verified copies; default: until it is durable on this peer', {
+        count('wait until the folder has this many proven copies; default: until it is durable on this peer', {
           minimum: 1,
           maximum: limits.copiesMax,
         }),
@@ -129,7 +131,7 @@ export const fileOperations = {
       file: text(),
       cid: text(),
       size: count(),
-      copies: optional(count('verified copies, with `wait`')),
+      copies: optional(count('proven copies, with `wait`')),
     }),
   }),
   delete: operation({

@@ -95,7 +95,9 @@ export const snapshotOperations = {
     allows: 'write',
     positional: byLabel,
     options: {
-      lockMs: optional(quantity('future', 'the snapshot cannot be removed before this time, in milliseconds since 1970')),
+      lockMs: optional(
+        quantity('future', 'the snapshot cannot be removed before this time, in milliseconds since 1970'),
+      ),
     },
     result: snapshot,
   }),

@@ -29,7 +29,9 @@ import {
   word,
 } from './schema.ts'
 
-const isPrivate = optional(flag('contents, file names and history are encrypted before they leave the machines that can read the folder'))
+const isPrivate = optional(
+  flag('contents, file names and history are encrypted before they leave the machines that can read the folder'),
+)
 
 const yes = optional(flag('create it even if a private folder that this machine cannot read may have the same name'))
 const download = optional(

@@ -8,7 +8,9 @@ const fields = {
   folders: nullable(list(text()), 'null: all folders that are not private, and the content APIs'),
   readOnly: flag(),
   appendOnly: optional(flag('the key can add objects over S3, but not replace or delete them')),
-  admin: optional(flag('the key can bypass governance mode and lift legal holds, and works only on the machine that created it')),
+  admin: optional(
+    flag('the key can bypass governance mode and lift legal holds, and works only on the machine that created it'),
+  ),
   countsAsAdmin: optional(flag('the key can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('the key belongs to a paired device, and works only on the machine that created it')),
   maker: text('peer ID of the machine that made it'),
@@ -41,7 +43,8 @@ export const keyOperations = {
   }),
   keep: operation({
     path: 'key/keep',
-    summary: 'Reactivate an access key that stopped working when another machine lost its rights; that machine may still know the secret',
+    summary:
+      'Reactivate an access key that stopped working when another machine lost its rights; that machine may still know the secret',
     allows: 'manage',
     positional: positional<[name: string]>({ name: text('name or ID of the key') }),
     result: object({ ...fields, changed: flag('false if the key was still active') }),

@@ -15,15 +15,18 @@ const fields = {
   id: text(),
   state,
   maker: text<PeerId>(),
-  machine: optional(text("name of the machine that created the kit")),
-  created: text("ISO 8601, by the clock of the machine that created the kit"),
+  machine: optional(text('name of the machine that created the kit')),
+  created: text('ISO 8601, by the clock of the machine that created the kit'),
   confirmedBy: list(text<PeerId>()),
   folders: list(text(), 'the folders that it gets new keys for, among those that this machine reads'),
 }
 const kit = object(fields)
 export type KitInfo = TypeOf<typeof kit>
 
-const unreached = list(text<PeerId>(), 'members that have not received this change yet; they receive it when they connect')
+const unreached = list(
+  text<PeerId>(),
+  'members that have not received this change yet; they receive it when they connect',
+)
 const created = object({
   ...fields,
   key: text('the secret and the addresses; it is stored nowhere, and cannot be shown again'),
@@ -50,7 +53,9 @@ const checked = object({
   ...visited,
   state,
   folders: list(object({ name: text(), holders: list(text<PeerId>(), 'the machines that each have a complete copy') })),
-  unshared: optional(list(finding, 'changes on this machine that are not shared yet, so a restore would not include them')),
+  unshared: optional(
+    list(finding, 'changes on this machine that are not shared yet, so a restore would not include them'),
+  ),
   without: optional(list(text<PeerId>(), 'the machines that the check treated as lost')),
   uncovered: list(
     object({ name: text(), private: flag() }),
@@ -92,7 +97,8 @@ export const kitOperations = {
   }),
   confirm: operation({
     path: 'kit/confirm',
-    summary: 'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read',
+    summary:
+      'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read',
     allows: 'manage',
     positional: byId,
     result: changed,

@@ -27,7 +27,9 @@ const removed = object({
   staged: nullable(count(), 'changed paths that a running peer shares later; null if unknown'),
   stagedWhy: optional(text('why the staged changes cannot be shared')),
   localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
-  keptIn: optional(text('if the changes cannot be added to the folder: the directory that keeps them, in `files` and `incomplete`')),
+  keptIn: optional(
+    text('if the changes cannot be added to the folder: the directory that keeps them, in `files` and `incomplete`'),
+  ),
 })
 export type RemovedMount = TypeOf<typeof removed>
 
@@ -56,7 +58,9 @@ export const mountOperations = {
     allows: 'manage',
     positional: positional<[path: string]>({ path: path('the directory of a mount') }),
     options: {
-      force: optional(flag('unmount even if programs are using the mount, or it has changes for a folder that is gone or revoked')),
+      force: optional(
+        flag('unmount even if programs are using the mount, or it has changes for a folder that is gone or revoked'),
+      ),
     },
     result: removed,
   }),

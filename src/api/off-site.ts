@@ -9,7 +9,7 @@ const missing = object({
   count: count('number of folders or pins'),
   cause: word(
     ['plain', 'excluded', 'single', 'room', 'failing', 'zones', 'away', 'copying'],
-    'plain: the other zones have only storage machines; excluded: their machines keep no copies of it; single: one copy is wanted; room: they are full; failing: they fail to have their copy verified; zones: unnamed or misspelled zones take the copies; away: they do not answer; copying: the copy is being made',
+    'plain: the other zones have only storage machines; excluded: their machines keep no copies of it; single: one copy is wanted; room: they are full; failing: they fail to have their copy proven; zones: unnamed or misspelled zones take the copies; away: they do not answer; copying: the copy is being made',
   ),
   accepted: flag('it does not count against `safety`, because the user chose it or could not change it'),
   message: text(),
@@ -28,7 +28,7 @@ export type ZoneWarning = TypeOf<typeof warning>
 export const offSite = object(
   {
     zones: list(text(), 'the zones that can keep copies; those that differ only in case are one'),
-    missing: list(missing, 'what has no verified copy in a second zone; empty while there is only one zone'),
+    missing: list(missing, 'what has no proven copy in a second zone; empty while there is only one zone'),
     warnings: list(warning),
   },
   'present if the cluster has a second zone or a storage machine',

@@ -19,7 +19,7 @@ const happening = object({
       {
         change: word(['released', 'added', 'removed'], 'this machine released a copy, or added or removed a holder'),
         reason: text('docs/reference/copies.md lists the reasons, and later releases may add some'),
-        provers: list(text<PeerId>(), 'the machines whose copies were verified at that moment'),
+        provers: list(text<PeerId>(), 'the machines whose copies were proven at that moment'),
       },
       'only in the events that `verbose` adds',
     ),

@@ -39,7 +39,7 @@ export type Tolerance = TypeOf<typeof tolerance>
 const tolerates = optional(
   object(
     { now: tolerance, withAway: tolerance },
-    'how many machines, disks or zones may be lost together, counting only online copies (`now`) or offline ones too (`withAway`); absent unless every block has a verified copy online',
+    'how many machines, disks or zones may be lost together, counting only online copies (`now`) or offline ones too (`withAway`); absent unless every block has a proven copy online',
   ),
 )
 
@@ -49,9 +49,9 @@ export const replication = object({
     'safe: every block has all the copies that the cluster can make; copying: more are being made; waiting: blocked, see `why`; unavailable: some blocks are not on any online machine, see `lost`; unknown: the members that track the copies do not answer',
   ),
   wanted: count('requested copies'),
-  copies: count('verified copies of the least-replicated block, on online machines'),
-  copiesWithAway: count('the same, counting machines whose copy was verified before they went offline'),
-  holders: list(text<PeerId>(), 'online machines with a verified copy of every block'),
+  copies: count('proven copies of the least-replicated block, on online machines'),
+  copiesWithAway: count('the same, counting machines whose copy was proven before they went offline'),
+  holders: list(text<PeerId>(), 'online machines with a proven copy of every block'),
   tolerates,
   groups: count('number of block groups'),
   why: optional(text()),

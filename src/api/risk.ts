@@ -6,7 +6,7 @@ import { count, flag, list, object, optional, type TypeOf, text, word } from './
 const obstacle = object({
   reason: word(
     ['offline', 'copying', 'unproven', 'full', 'lean', 'untracked', 'plain', 'exposed', 'silent'],
-    "offline: the machine does not answer; copying: its copy or its first verification is not complete; unproven: it may have a copy, but not a recently verified one; full: it has no room; lean: it has only the user's files, which never count; untracked: no machine that answers tracks the copies. Only for a zone: plain: it is a storage machine, and the folder is not private; exposed: its own report lists data without a verified copy; silent: it gave no report",
+    "offline: the machine does not answer; copying: its copy or its first verification is not complete; unproven: it may have a copy, but not a recently proven one; full: it has no room; lean: it has only the user's files, which never count; untracked: no machine that answers tracks the copies. Only for a zone: plain: it is a storage machine, and the folder is not private; exposed: its own report lists data without a proven copy; silent: it gave no report",
   ),
   peerId: optional(text<PeerId>()),
   machine: optional(text('machine name')),
@@ -23,13 +23,13 @@ const finding = object({
   ),
   severity: word(
     ['loss', 'unknown', 'access'],
-    'loss: no other machine has a copy that counts; unknown: another machine may have a copy, but it is not verified; access: no data would be lost, but the right to read a folder or manage the cluster would',
+    'loss: no other machine has a copy that counts; unknown: another machine may have a copy, but it is not proven; access: no data would be lost, but the right to read a folder or manage the cluster would',
   ),
   folder: optional(text()),
   count: count('number of files, versions, pins, names or records; 0 where that does not apply or is unknown'),
   bytes: count(),
   items: list(text(), 'paths, labels or names; at most `itemsMax`'),
-  obstacles: list(obstacle, 'why there is no verified copy elsewhere; empty if no other machine is assigned'),
+  obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),
   why: optional(text('an error message')),
   unreadable: optional(flag('true for files that already cannot be read from any online machine')),
   kits: optional(list(text(), 'the IDs of the recovery kits that open the folder')),
@@ -60,7 +60,7 @@ export type RiskReport = TypeOf<typeof report>
 export const risk = operation({
   path: 'risk',
   summary:
-    'Report what would be lost if a machine or a zone were lost now, counting only verified copies on other machines',
+    'Report what would be lost if a machine or a zone were lost now, counting only proven copies on other machines',
   allows: 'read',
   positional: positional<[machine?: string]>({
     machine: optional(text('machine name, peer ID or a suffix of the peer ID, or else a zone; default: this machine')),

@@ -17,7 +17,9 @@ const result = object({
   changed: list(change),
   joined: optional(joined),
   unconfirmed: optional(
-    flag('the invite is from the current cluster and was not used, and no member has confirmed that this machine is still a member'),
+    flag(
+      'the invite is from the current cluster and was not used, and no member has confirmed that this machine is still a member',
+    ),
   ),
   service: optional(installedService),
 })
@@ -28,7 +30,11 @@ export const setup = operation({
   summary: 'Set this machine up; it changes only what differs, deletes nothing and never leaves a cluster',
   allows: 'manage',
   options: {
-    invite: optional(text('the invite to join with; with a storage invite, a machine that is already in use gets a second home directory')),
+    invite: optional(
+      text(
+        'the invite to join with; with a storage invite, a machine that is already in use gets a second home directory',
+      ),
+    ),
     name: optional(text('name of this machine')),
     presence: optional(word(['always', 'sometimes'])),
     share: optional(
@@ -37,7 +43,9 @@ export const setup = operation({
     disk: optional(either([path()], 'an existing directory on the disk that stores the copies')),
     alerts: optional(text('URL that gets alerts, or `off`')),
     service: optional(
-      flag("install the service where there is a service manager (default); the service of a second home directory is also started"),
+      flag(
+        'install the service where there is a service manager (default); the service of a second home directory is also started',
+      ),
     ),
   },
   result,

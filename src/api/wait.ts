@@ -22,7 +22,7 @@ export const waitReason = object({
   files: optional(count()),
   bytes: optional(count()),
   paths: optional(list(text(), 'the first of the files')),
-  copies: optional(count('verified copies on online machines')),
+  copies: optional(count('proven copies on online machines')),
   wanted: optional(count('requested copies')),
   why: optional(text('an error message')),
 })
@@ -33,7 +33,7 @@ const settledFolder = object({
   path: nullable(text(), 'null if it has no directory on this machine'),
   cid: nullable(text(), 'of its content; null while it is empty'),
   files: count(),
-  copies: count('verified copies of the least-replicated block'),
+  copies: count('proven copies of the least-replicated block'),
 })
 export type SettledFolder = TypeOf<typeof settledFolder>
 
@@ -47,7 +47,7 @@ export type Settled = TypeOf<typeof settled>
 /** Throws FOLDER_UNKNOWN, or UNSETTLED with the unfinished work in the error's `reasons`. */
 export const wait = operation({
   path: 'wait',
-  summary: 'Wait until local changes are shared, known changes are written and all possible copies are verified',
+  summary: 'Wait until local changes are shared, known changes are written and all possible copies are proven',
   allows: 'write',
   options: {
     folder: optional(text('only this folder; default: all open folders and all pins')),

@@ -135,12 +135,18 @@ function placeLine({ peerId, zone, state, bytes, why }: PlaceInfo, size: number 
 
 export function previewText(preview: PreviewInfo): string {
   const { change, peerId, zone, pins, bytes, byPeer, short, unreached } = preview
-  const when = { leave: 'this peer leaves', forget: `${peerId} is forgotten`, zone: `this peer moves to zone '${zone}'` }
+  const when = {
+    leave: 'this peer leaves',
+    forget: `${peerId} is forgotten`,
+    zone: `this peer moves to zone '${zone}'`,
+  }
   const moved = pins === 0 ? 'nothing is copied' : `${counted(pins, 'pin')} with up to ${formatSize(bytes)} are copied`
   const lines = [`if ${when[change]}: ${moved}`]
   lines.push(...Object.entries(byPeer).map(([peer, bytes]) => `  up to ${formatSize(bytes)} to ${peer}`))
   if (short > 0)
-    lines.push(`  ${counted(short, 'pin')} will have fewer copies than wanted: too few machines would remain to store them`)
+    lines.push(
+      `  ${counted(short, 'pin')} will have fewer copies than wanted: too few machines would remain to store them`,
+    )
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
 }

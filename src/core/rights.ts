@@ -61,7 +61,11 @@ const table = {
   skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
   manageOrphans: { least: 'admin', text: 'list, restore or release orphans', operation: 'pinOrphans' },
   readCustody: { least: 'admin', text: 'list the removed content that a machine still keeps' },
-  releaseCustody: { least: 'admin', text: 'release the removed content that machines still keep', writes: /^release\// },
+  releaseCustody: {
+    least: 'admin',
+    text: 'release the removed content that machines still keep',
+    writes: /^release\//,
+  },
   writeRecords: { least: 'member', text: 'write names, pins and folders' },
 } satisfies Record<string, Permission>
 export type Action = keyof typeof table

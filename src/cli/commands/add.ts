@@ -81,7 +81,9 @@ export const registerAdd: Register = (parent) =>
         await output.result(document, text, follows ? added.cid : undefined)
         if (added.note) output.say(added.note)
         if (before !== null && before !== added.cid && isCid(before))
-          output.say(`${name} previously pointed to ${before}, which is still stored; 'potluck pin rm ${before}' unpins it`)
+          output.say(
+            `${name} previously pointed to ${before}, which is still stored; 'potluck pin rm ${before}' unpins it`,
+          )
         for (const what of leftOut(added, path)) output.say(what)
       }
       if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
@@ -91,7 +93,8 @@ export const registerAdd: Register = (parent) =>
 function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
-  if (skipped > 0) yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or potluck's home directory`
+  if (skipped > 0)
+    yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or potluck's home directory`
 }
 
 function isCid(text: string): boolean {

@@ -8,7 +8,8 @@ export const registerAlerts: Register = (parent) => {
   define(alerts, {
     name: 'dismiss',
     args: '<id>',
-    summary: "dismiss, on all machines, the alert that an off-site copy is no longer kept; 'potluck status' shows the ID",
+    summary:
+      "dismiss, on all machines, the alert that an off-site copy is no longer kept; 'potluck status' shows the ID",
     examples: ['potluck alerts dismiss off-site/12D3KooW…'],
     action: onPeer(async ({ peer, output, signal }, [id = '']) => {
       const dismissed = await peer.alerts.dismiss(id, { signal })

@@ -136,9 +136,12 @@ async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
 }
 
 function grantsText({ grants, expires }: Invited): string {
-  if (!grants) return "the invite grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
+  if (!grants)
+    return "the invite grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
   const what =
-    grants.length > 0 ? `access to ${grants.join(', ')}` : 'no private folder, because this machine has write access to none'
+    grants.length > 0
+      ? `access to ${grants.join(', ')}`
+      : 'no private folder, because this machine has write access to none'
   return oneLine(`the invite grants ${what}, and expires at ${expires}`)
 }
 

@@ -63,7 +63,7 @@ function lineOf({ path, state, why, home, inUse, removing, size, used, free }: D
   const limit = size === null ? '' : ` of at most ${formatSize(size)}`
   const space = state === 'missing' || state === 'failed' ? '' : `, ${formatSize(free)} free`
   const notes = [
-    home && 'the home directory',
+    home && 'the home',
     removing ? 'being removed' : !inUse && 'keeps only the catalog and earlier blocks',
     why,
   ]

@@ -52,7 +52,8 @@ export const registerFolderAccess: Register = (folder) => {
         output.say(
           "that machine keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
         )
-      if (!revoked.readers.some(({ recoveryKey }) => recoveryKey)) output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
+      if (!revoked.readers.some(({ recoveryKey }) => recoveryKey))
+        output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
     }),
   })
   define(folder, {
@@ -84,7 +85,8 @@ const registerRecover: Register = (folder) =>
     examples: ['potluck folder recover potluckkey1-… ~/photos --from 192.168.1.20'],
     action: onPeer(async ({ peer, output, signal }, [key = '', path = ''], flags) => {
       const { from, name } = flags as { from?: string; name?: string }
-      if (from === undefined) throw new NodeError('REQUEST_INVALID', 'give the address of a machine that stores the folder: --from ADDRESS')
+      if (from === undefined)
+        throw new NodeError('REQUEST_INVALID', 'give the address of a machine that stores the folder: --from ADDRESS')
       const atMs = flags.at === undefined ? undefined : pastFlag(output, '--at', String(flags.at))
       const got = await peer.folders.recover(key, resolve(path), {
         atMs,
@@ -98,7 +100,9 @@ const registerRecover: Register = (folder) =>
         got,
         `${got.name}  ${got.path}  ${counted(got.files, 'file')}, ${formatSize(got.size)}${changed}`,
       )
-      output.say(`the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`)
+      output.say(
+        `the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`,
+      )
       for (const text of leftOutTexts(got)) output.say(oneLine(text))
       const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
       const lost = lossReasons({ ...got, unwritten: undefined })

@@ -8,7 +8,7 @@ const pathsMost = 20
 
 const deselectingText = {
   scan: 'they are being checked for local changes',
-  copies: 'they stay until other machines have verified their copies',
+  copies: 'they stay until other machines have proven their copies',
   removal: 'they are being removed',
 }
 
@@ -41,7 +41,7 @@ function replicationLines({ state, wanted, copies, copiesWithAway, groups, why, 
   const away = copiesWithAway > copies ? `, ${copiesWithAway - copies} more on machines that are offline` : ''
   const limit = copiesWithAway < wanted ? '; no other member can store one' : ''
   const lines = [
-    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} verified${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
+    `copies: ${copies > wanted ? copies : `${copies} of ${wanted}`} proven${away}${state === 'safe' && !why ? limit : `; ${state}${reason}`}`,
   ]
   if (!lost || lost.files + lost.versions === 0) return lines
   const paths = lost.paths.slice(0, pathsMost)

@@ -27,13 +27,17 @@ export const registerFolderFiles: Register = (folder) => {
     summary:
       "write a file ('-' for stdin) into a folder, which need not be open here; a replaced file is kept as a version",
     flags: [
-      ['--wait <n>', 'return when the folder has this many verified copies'],
+      ['--wait <n>', 'return when the folder has this many proven copies'],
       ['--resume', 'continue an interrupted upload and skip existing content; if the name is taken, keep both files'],
       ['--replace', 'with --resume: replace a file of the same name'],
     ],
     examples: ['potluck folder put photos beach.jpg --wait 2', 'date | potluck folder put notes - log/last-run.txt'],
     action: onPeer(async ({ peer, output, signal }, [name = '', source = '', file = basename(source)], flags) => {
-      if (file === '-') throw new NodeError('REQUEST_INVALID', 'a file read from stdin needs a name: add its path in the folder as the last argument')
+      if (file === '-')
+        throw new NodeError(
+          'REQUEST_INVALID',
+          'a file read from stdin needs a name: add its path in the folder as the last argument',
+        )
       const wait = flags.wait === undefined ? undefined : Number(flags.wait)
       if (wait !== undefined && !/^[1-9]\d*$/.test(String(flags.wait)))
         throw new NodeError('REQUEST_INVALID', `--wait must be a whole number, 1 or more, and not '${flags.wait}'`)

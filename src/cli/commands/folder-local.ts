@@ -25,7 +25,7 @@ export const registerFolderLocal: Register = (folder) => {
       else if (selected.only.length === 0) output.say('nothing is selected; files are fetched as they are read')
       else if (only)
         output.say(
-          'the selected paths stay available offline; in a directory, other files are removed from this machine once other machines have verified their copies',
+          'the selected paths stay available offline; in a directory, other files are removed from this machine once other machines have proven their copies',
         )
       warnMissing(output, selected.missing)
     }),

@@ -10,7 +10,8 @@ import { askLine } from '../ask.ts'
 import type { Output } from '../output.ts'
 import { keyAdvice } from './folder-access.ts'
 
-const lockedText = "the folder's unencrypted copies stay on the machines that store them until its locks expire; see 'potluck folder locks'"
+const lockedText =
+  "the folder's unencrypted copies stay on the machines that store them until its locks expire; see 'potluck folder locks'"
 
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
@@ -63,11 +64,13 @@ export function sayConverted(
   output.say(
     conversion.locked
       ? lockedText
-      : `the folder's unencrypted copies are deleted once the encrypted ones are verified; see 'potluck folder status ${shellWord(name)}'`,
+      : `the folder's unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
   )
   if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
   if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
-    output.say(`an access key or device can use a private folder only if its key names the folder: potluck key create KEY --folder ${shellWord(name)}`)
+    output.say(
+      `an access key or device can use a private folder only if its key names the folder: potluck key create KEY --folder ${shellWord(name)}`,
+    )
   if (unasked.length > 0)
     output.say(`links on ${unasked.join(', ')} could not be checked; 'potluck link ls' there shows them`)
   output.say(keyAdvice(name))
@@ -80,7 +83,7 @@ export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>):
     access:
       "the folder was made private, and this machine is waiting for its keys; if they do not arrive, a machine that can read it must run 'potluck folder grant'",
     move: 'the folder is being made private',
-    copies: 'its unencrypted copies stay until the encrypted ones are verified',
+    copies: 'its unencrypted copies stay until the encrypted ones are proven',
     lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',
     machines: `its unencrypted copies stay for ${peers.join(', ')}`,
   }

@@ -35,7 +35,10 @@ export const registerFolderSet: Register = (folder) =>
         '--reads <policy>',
         "'available': S3 serves what a machine has even without a majority; 'strict' is the default",
       ],
-      ['--private', 'encrypt the folder with its versions, so that storage machines can keep it; this cannot be undone'],
+      [
+        '--private',
+        'encrypt the folder with its versions, so that storage machines can keep it; this cannot be undone',
+      ],
       ['--yes', 'with --private: do not ask for confirmation if keys or links are affected'],
       ['--path <directory>', 'move the folder on this machine, or find it where you have moved it'],
       leanFlag,
@@ -94,7 +97,7 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
     )
   if (lean)
     output.say(
-      "the space is freed after other machines have verified their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
+      "the space is freed after other machines have proven their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
     )
   if (conversion) sayConverted(output, settings.name, conversion, { isListed })
   if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)

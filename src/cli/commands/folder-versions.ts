@@ -50,7 +50,8 @@ export const registerVersions: Register = (folder) => {
     async action(context, [name = ''], flags) {
       const { output, signal } = context
       const { since, snapshot: label } = flags as Flags
-      if ((since ?? label) === undefined) throw new NodeError('REQUEST_INVALID', 'give a time or snapshot to compare with, such as --since 2h')
+      if ((since ?? label) === undefined)
+        throw new NodeError('REQUEST_INVALID', 'give a time or snapshot to compare with, such as --since 2h')
       await using peer = await context.runningPeer()
       const { atMs, snapshot } = await pointInHistory({ peer, output, signal }, name, ['--since', since], label)
       for await (const one of peer.folders.diff(name, atMs, { snapshot, signal }))
@@ -75,7 +76,9 @@ export const registerVersions: Register = (folder) => {
       if (purged.objectVersions)
         output.say('the versions that S3 lists were not purged: only an S3 client or a lifecycle rule deletes those')
       if (purged.locked)
-        output.say("content that was in the folder when a lock was set is kept until that lock expires; see 'potluck folder locks'")
+        output.say(
+          "content that was in the folder when a lock was set is kept until that lock expires; see 'potluck folder locks'",
+        )
       output.say(
         "each machine deletes the purged versions at its next garbage collection, which 'potluck gc' starts at once; files that it had moved aside are deleted after ten minutes to a week",
       )
@@ -164,7 +167,9 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredF
     ...shown,
     ...(more > 0 ? [`and ${counted(more, 'more file')}; --json lists them`] : []),
     ...leftOutTexts({ leftOut }).map(oneLine),
-    ...(lockedAt ? [`restored from the content that was locked on this machine at ${shownTime(Date.parse(lockedAt))}`] : []),
+    ...(lockedAt
+      ? [`restored from the content that was locked on this machine at ${shownTime(Date.parse(lockedAt))}`]
+      : []),
     ...(note ? [note] : []),
   ]
 }
@@ -191,7 +196,10 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
       )
     )
       return nowMs
-    throw new NodeError('REQUEST_INVALID', 'the last change was not a deletion; give the time to restore to, such as --at 10m')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      'the last change was not a deletion; give the time to restore to, such as --at 10m',
+    )
   }
   if (status?.conflicts.some((conflict) => conflict.file === file))
     throw new NodeError(

@@ -232,7 +232,9 @@ const registerCloseAndRemove: Register = (folder) => {
         closed,
         `${closed.name}  closed${closed.path === '' ? '' : `; its files stay in ${closed.path}`}`,
       )
-      output.say('the stored copy of the folder stays on this machine for at least a week; to free that space sooner, open it again with --lean')
+      output.say(
+        'the stored copy of the folder stays on this machine for at least a week; to free that space sooner, open it again with --lean',
+      )
     }),
   })
   define(folder, {
@@ -242,7 +244,7 @@ const registerCloseAndRemove: Register = (folder) => {
     examples: ['potluck folder rm photos'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const ended = await peer.folders.remove(name, { signal })
-      await output.result(ended, `${ended.name}  no longer shared; the files stay on all machines`)
+      await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
       output.say('the machines free the space of its copies only after 7 days')
       output.say(`to restore the folder and its versions within 7 days: potluck pin restore ${shellWord(ended.name)}`)
     }),

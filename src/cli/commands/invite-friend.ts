@@ -31,7 +31,9 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
   output.say(
     "your friend runs 'potluck setup --invite INVITE' while this machine is on; send the invite privately: it admits one machine",
   )
-  output.say("after that, print a recovery kit with 'potluck kit create', so that you can restore from your friend's machine")
+  output.say(
+    "after that, print a recovery kit with 'potluck kit create', so that you can restore from your friend's machine",
+  )
   const failures = folders.flatMap(({ name, why }) => (why === undefined ? [] : `${name} was not made private: ${why}`))
   if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the invite is valid, but ${failures.join('; ')}`)
 }
@@ -50,15 +52,20 @@ async function askFor(
   for (const { name, conversion, why } of folders) {
     const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]
     tell(
-      [oneLine(`${name} must become private (encrypted) to be copied to your friend${ends.length > 0 ? ':' : '; no access key or link is affected'}`), ...ends].join(
-        '\n',
-      ),
+      [
+        oneLine(
+          `${name} must become private (encrypted) to be copied to your friend${ends.length > 0 ? ':' : '; no access key or link is affected'}`,
+        ),
+        ...ends,
+      ].join('\n'),
     )
     if (given.convert || (conversion && (await agrees('make it private?', signal)))) convert.push(name)
   }
   const nodes = given.rendezvous && parseNodes(given.rendezvous)
   if (nodes) output.say(`with this rendezvous, ${disclosureOf(nodes)}`)
   if (given.rendezvous !== undefined || !disclosure) return { convert }
-  tell(`without an open port or a hub, machines in different houses need the rendezvous to find each other (--rendezvous public): ${disclosure}`)
+  tell(
+    `without an open port or a hub, machines in different houses need the rendezvous to find each other (--rendezvous public): ${disclosure}`,
+  )
   return { convert, ...((await agrees('turn on the public rendezvous?', signal)) && { rendezvous: 'public' }) }
 }

@@ -25,7 +25,10 @@ export const registerJoin: Register = (parent) =>
         await using peer = await context.readingPeer('join')
         const visible = await peer.joinPreview({ signal, ...(hasRendezvous && { line }) })
         if (visible.disclosure) output.say(`${turnsOn} ${visible.disclosure}`)
-        return await output.result(visible, visibleLines(visible).join('\n') || 'this machine has no data that the members could read')
+        return await output.result(
+          visible,
+          visibleLines(visible).join('\n') || 'this machine has no data that the members could read',
+        )
       }
       await using peer = await context.anyPeer('join')
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
@@ -83,6 +86,8 @@ function joinedLines({ visible, members, renamed }: Joined): string[] {
   const apart = renamed?.map(
     ({ from, to }) =>
       `the cluster has another folder ${from}, so this machine's is now ${to}; 'potluck folder merge ${shellWord(to)} ${shellWord(from)}' merges them`,
-  ) ?? ["a folder whose name is already used in the cluster is kept separately under a new name; 'potluck folder ls' will show it"]
+  ) ?? [
+    "a folder whose name is already used in the cluster is kept separately under a new name; 'potluck folder ls' will show it",
+  ]
   return [...visibleLines(visible, members), ...(visible.folders.length > 0 ? apart.map(oneLine) : [])]
 }

@@ -42,7 +42,8 @@ export const registerKeys: Register = (parent) => {
   define(key, {
     name: 'keep',
     args: '<name>',
-    summary: 'reactivate an access key that stopped working when a machine was lost; do not do this if that machine was stolen',
+    summary:
+      'reactivate an access key that stopped working when a machine was lost; do not do this if that machine was stolen',
     examples: ['potluck key keep backup'],
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const kept = await peer.keys.keep(name, { signal })
@@ -62,7 +63,9 @@ export const registerKeys: Register = (parent) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const removed = await peer.keys.remove(name, { signal })
       await output.result(removed, `${removed.name}  is revoked`)
-      output.say('a machine that is disconnected accepts the key until it reconnects; run this command there to revoke the key at once')
+      output.say(
+        'a machine that is disconnected accepts the key until it reconnects; run this command there to revoke the key at once',
+      )
     }),
   })
 }

@@ -33,7 +33,8 @@ export const registerKits: Register = (parent) => {
       output.say(
         "no machine keeps this key: print it now, store it outside your house, and try it with 'potluck kit check'",
       )
-      if (made.folders.length === 0) output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
+      if (made.folders.length === 0)
+        output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
       if (made.localOnly)
         output.say(
           "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see 'potluck config rendezvous'",
@@ -97,7 +98,9 @@ const registerCheck: Register = (kit) =>
       )
       await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
       if (state === 'unconfirmed')
-        output.say(`warning: the kit gets no new folder keys until a machine that can still read the folders runs 'potluck kit confirm ${id}'`)
+        output.say(
+          `warning: the kit gets no new folder keys until a machine that can still read the folders runs 'potluck kit confirm ${id}'`,
+        )
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
       for (const { message } of checked.unshared ?? [])
         output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)

@@ -102,7 +102,7 @@ const registerManaging: Register = (link) => {
     action: onPeer(async ({ peer, output, signal }, links) => {
       for (const one of links) {
         const ended = await peer.links.remove(one, { signal })
-        await output.result(ended, ended.urls.map((url) => `${url}  is revoked`).join('\n'))
+        await output.result(ended, ended.urls.map((url) => `${url}  has ended`).join('\n'))
       }
     }),
   })
@@ -151,7 +151,7 @@ function line(link: LinkInfo): string {
     shows(link),
     `opens ${whom[opens]}`,
     password ? 'has a password' : '',
-    expires ? `expires ${timeOf(expires)}` : '',
+    expires ? `ends ${timeOf(expires)}` : '',
   ]
   return `${url}  ${facts.filter((fact) => fact !== '').join(', ')}`
 }

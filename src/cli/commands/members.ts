@@ -62,10 +62,16 @@ export const registerMembers: Register = (parent) => {
       output.say(
         "the forgotten machine still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' excludes it",
       )
-      output.say('if that machine could read private folders, the recovery keys that it printed do not open later changes')
-      output.say("recovery kits made on that machine get no new keys until a reader confirms them; 'potluck kit ls' shows them")
+      output.say(
+        'if that machine could read private folders, the recovery keys that it printed do not open later changes',
+      )
+      output.say(
+        "recovery kits made on that machine get no new keys until a reader confirms them; 'potluck kit ls' shows them",
+      )
       if (acceptLoss)
-        output.say("a private folder that only that machine could read now opens only with its recovery key: 'potluck folder recover'")
+        output.say(
+          "a private folder that only that machine could read now opens only with its recovery key: 'potluck folder recover'",
+        )
       output.say(accessKeysEnded)
     }),
   })
@@ -112,7 +118,7 @@ function line(member: MemberInfo): string {
   if (zone === '') return `${peerId}, ${role}, has never connected`
   const isDiskSmaller = free !== undefined && used !== null && free < capacity - used
   const limit = isDiskSmaller ? [`but its disk has ${formatSize(free)} free`] : []
-  const seen = { alive: 'online', suspect: 'does not answer', dead: 'offline' }[liveness]
+  const seen = { alive: 'here', suspect: 'does not answer', dead: 'away' }[liveness]
   const kept = used === null ? [] : [`keeps ${formatSize(used)} for others`]
   const parts = [
     peerId,

@@ -152,7 +152,8 @@ function registerIpns(name: Parameters<Register>[0]): void {
       await using peer = await context.runningPeer()
       const { servers, ...published } = await peer.names.publish(ref, { lifetimeMs, signal })
       await output.result(published, published.name)
-      if (servers === 0) output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
+      if (servers === 0)
+        output.say('no other peer has the IPNS record yet; it is published as soon as a peer accepts it')
     },
   })
   define(name, {

@@ -68,7 +68,8 @@ const registerGet: Register = (parent) =>
       const sources = Object.keys(got.sources).length
       const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
       const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
-      const from = sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
+      const from =
+        sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
       const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
       await output.result(
         got,
@@ -150,7 +151,6 @@ const registerFind: Register = (parent) =>
         count++
         await output.result(found, `${found.peerId}  ${found.via}  ${found.addresses.join(' ')}`)
       }
-      if (count === 0)
-        throw new NodeError('NOT_PROVIDED', `no reachable peer provides ${ref}`, { retryable: true })
+      if (count === 0) throw new NodeError('NOT_PROVIDED', `no reachable peer provides ${ref}`, { retryable: true })
     }),
   })

@@ -9,7 +9,7 @@ export const registerRisk: Register = (parent) =>
   define(parent, {
     name: 'risk',
     args: '[machine-or-zone]',
-    summary: 'show what would be lost with this machine, another member or a whole zone; only verified copies count',
+    summary: 'show what would be lost with this machine, another member or a whole zone; only proven copies count',
     flags: [['--zone <name>', 'select a zone, even if a machine has the same name']],
     examples: [
       'potluck risk',
@@ -53,7 +53,7 @@ function headline({
   if (verdict === 'unknown') return `unknown: could not verify that nothing would be lost ${died}`
   const { folders, pins, names } = checked
   const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
-  const proof = `checked ${scope} at ${at}; copies were verified at most ${describeDuration(proofAgeMs)} ago`
+  const proof = `checked ${scope} at ${at}; copies were proven at most ${describeDuration(proofAgeMs)} ago`
   if (verdict === 'access')
     return `access would be lost ${died}: the data would survive, but you would lose the access described below (${proof})`
   return `nothing would be lost ${died} (${proof})`
@@ -85,7 +85,7 @@ function describe(
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const advice = hasCandidate ? '' : addOne
   const exposed = (word: string): [string, string] => [
-    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a verified'} copy ${elsewhere}`,
+    `${counted(count, word)}${bytes > 0 ? ` (${formatSize(bytes)})` : ''} without ${severity === 'loss' ? 'a' : 'a proven'} copy ${elsewhere}`,
     advice,
   ]
   const texts: Record<RiskFinding['kind'], [string, string?]> = {
@@ -96,7 +96,7 @@ function describe(
     pins: exposed('pin'),
     names: exposed('name'),
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
-    changes: [`the latest changes have no verified copy ${elsewhere}`, 'check again in a moment'],
+    changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
     staged: ['changes in a mount are not shared yet', "close the files in it, and run 'potluck wait'"],
     unscanned: [
       'changes on the disk have not all been read yet',
@@ -141,7 +141,7 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
   return {
     offline: `${name} is offline: start it`,
     copying: `${name} is still copying or verifying: check again later`,
-    unproven: `${name} may have a copy, but it has not been verified recently: run 'potluck doctor' there`,
+    unproven: `${name} may have a copy, but it has not been proven recently: run 'potluck doctor' there`,
     full: `${name} has no room: 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',

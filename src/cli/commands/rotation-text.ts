@@ -12,6 +12,8 @@ export function sayRotated(output: Pick<Output, 'say'>, { missed }: Rotated): vo
 /** `invite` is the command that readmits the `missed` members. Pass it only if the old secret no longer works. */
 export function missedHint(missed: string[], invite?: string): string {
   const days = times.rotationOverlapMs / 86_400_000
-  const how = invite ? `each needs a new invite from '${invite}'` : `they get the new secret if they come online within ${days} days`
+  const how = invite
+    ? `each needs a new invite from '${invite}'`
+    : `they get the new secret if they come online within ${days} days`
   return `did not answer: ${missed.join(' ')}; ${how}`
 }

@@ -107,7 +107,9 @@ function changeText({ what, value, why }: SetupChange): string {
   return {
     name: `this machine is called ${value}`,
     presence:
-      value === 'always' ? 'this machine is always on: the other machines report a problem if it stays offline' : 'this machine is often off: the other machines do not wait for it while it is offline',
+      value === 'always'
+        ? 'this machine is always on: the other machines report a problem if it stays offline'
+        : 'this machine is often off: the other machines do not wait for it while it is offline',
     disk: `copies are stored in ${value}`,
     share: `${value} is shared${why === undefined ? '' : `; warning: ${why}`}`,
     open: `${value} receives the cluster's folder of that name`,

@@ -8,7 +8,10 @@ export const registerSetup: Register = (parent) =>
     summary:
       'set this machine up and install its service; on a terminal it asks for the settings not given as flags, and a second run changes only what differs',
     flags: [
-      ['--invite <line>', "join this cluster; with a friend's invite, a machine that is in use gets a second home directory"],
+      [
+        '--invite <line>',
+        "join this cluster; with a friend's invite, a machine that is in use gets a second home directory",
+      ],
       ['--name <name>', 'name of this machine (default: the host name)'],
       ['--presence <kind>', 'always: this machine is always on, like a NAS; sometimes: it is often off, like a laptop'],
       [

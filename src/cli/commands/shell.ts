@@ -16,7 +16,11 @@ export const registerShell: Register = (parent) => {
     ],
     async action({ output }, [given]) {
       const shell = shells.find((one) => one === given)
-      if (!shell) throw new NodeError('REQUEST_INVALID', `'${given}' is not a supported shell; choose one of ${shells.join(', ')}`)
+      if (!shell)
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `'${given}' is not a supported shell; choose one of ${shells.join(', ')}`,
+        )
       const text = completionFor(shell, parent)
       await output.result({ shell, text }, text.trimEnd())
     },

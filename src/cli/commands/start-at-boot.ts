@@ -27,7 +27,8 @@ export const registerService: Register = (parent) => {
 const commands: CommandDoc[] = [
   {
     name: 'install',
-    summary: 'install and start the service; as root it is a system service that runs as the owner of the home directory',
+    summary:
+      'install and start the service; as root it is a system service that runs as the owner of the home directory',
     flags: [['--no-start', 'only register it for the next login or boot, as the web page does']],
     examples: ['potluck service install', 'sudo potluck --home /srv/potluck service install'],
     async action(context, _args, { start }) {
@@ -129,7 +130,8 @@ export async function installService(context: Context, { starts: startsNow }: { 
   const isBesideAnother = status && !(await autostart.status()).running && (await isTaken(home))
   const isNew = await home.isMissing()
   const { name, file, log, starts, versionedPath, user, ports } = await autostart.install()
-  if (isNew) output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
+  if (isNew)
+    output.say(`created a new home directory in ${home.path}; it starts a new, empty cluster unless it joins one`)
   output.say(`the service uses the home directory ${home.path}${user ? `, and runs as ${user}` : ''}`)
   sayPorts(output, ports ?? {})
   if (startsNow && launch && (await isTaken(home))) await stopPeer(context)

@@ -69,7 +69,10 @@ export const registerStart: Register = (parent) =>
     async action(context, _args, flags) {
       const [settings, form, opens] = [flagsToConfig(flags, context.output), logForm(flags.log), flags.open === true]
       if (flags.create === false && (await context.home.isMissing()))
-        throw new NodeError('HOME_INVALID', `there is no potluck home directory at ${context.home.path}; is its disk mounted?`)
+        throw new NodeError(
+          'HOME_INVALID',
+          `there is no potluck home directory at ${context.home.path}; is its disk mounted?`,
+        )
       await context.requireOwner()
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
       else await start(context, settings, { form, opens })
@@ -179,7 +182,9 @@ function createdText(path: string, isNew: boolean, { network }: Config): string 
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
     const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' saves the new value`
-    output.say(`for this start ${key} is ${showSetting(key, peer.settings[key])}, which differs from the saved setting; ${kept}`)
+    output.say(
+      `for this start ${key} is ${showSetting(key, peer.settings[key])}, which differs from the saved setting; ${kept}`,
+    )
   }
 }
 

@@ -36,7 +36,8 @@ export const registerStatus: Register = (parent) =>
     async action(context, [ref], { preview }) {
       const { output, signal } = context
       if (preview !== undefined) {
-        if (ref !== undefined) throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
+        if (ref !== undefined)
+          throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
         await using peer = await context.runningPeer()
         const previewed = await peer.status({ preview: String(preview), signal })
         return await output.result(previewed, previewText(previewed))

@@ -11,7 +11,7 @@ export const registerWait: Register = (parent) =>
     name: 'wait',
     args: '[folder]',
     summary:
-      'wait until local changes are shared, known changes are written and all possible copies are verified; otherwise exit with code 4 and the reason',
+      'wait until local changes are shared, known changes are written and all possible copies are proven; otherwise exit with code 4 and the reason',
     examples: ['potluck wait', 'potluck wait photos --timeout 10m', 'potluck wait && potluck stop'],
     async action(context, [typed]) {
       const { output, signal } = context
@@ -21,7 +21,7 @@ export const registerWait: Register = (parent) =>
       const settled = await peer.wait({ folder, timeoutMs, signal, onProgress: output.progress })
       const lines = settled.folders.map(
         ({ name, path, files, copies }) =>
-          `${name}${path === null ? ' (no directory here)' : ''}: ${counted(files, 'file')}${files + copies > 0 ? `, ${counted(copies, 'verified copy', 'verified copies')}` : ''}`,
+          `${name}${path === null ? ' (no directory here)' : ''}: ${counted(files, 'file')}${files + copies > 0 ? `, ${counted(copies, 'proven copy', 'proven copies')}` : ''}`,
       )
       if (settled.pins > 0) lines.push(`${counted(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))

@@ -56,7 +56,7 @@ export class AuditWorker implements Worker {
   }
 
   status(): string {
-    return `audited ${this.#passed + this.#failed} blocks since the start; ${this.#failed} could not be verified`
+    return `audited ${this.#passed + this.#failed} blocks since the start; ${this.#failed} could not be proven`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -261,7 +261,10 @@ const answer = rows('answer', 'kind', {
 export type Answer = TypeOf<typeof answer>
 
 const refuse = (what: string) =>
-  new PinsError('PIN_INVALID', `a member sent an invalid message about pins (${what}); it may run another version of potluck`)
+  new PinsError(
+    'PIN_INVALID',
+    `a member sent an invalid message about pins (${what}); it may run another version of potluck`,
+  )
 const bounds = { bytesMax: limits.callBytesMax, refuse }
 /** Reading throws PIN_INVALID. */
 export const requests = message(request, bounds)

@@ -175,7 +175,8 @@ export function decodePinOf(key: string, bytes: Uint8Array): Pin {
   const pin = decodePin(bytes)
   if (isGroupKey(key) !== isGroup(pin)) throw invalid('the wrong kind of record')
   if (isGroup(pin)) return pin
-  if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key) throw invalid('a CID that does not match its key')
+  if (pinPrefix + pin.cid !== key && pinKey(CID.parse(pin.cid)) !== key)
+    throw invalid('a CID that does not match its key')
   return pin
 }
 

@@ -262,7 +262,9 @@ export class Pool {
 
 /** True if these blocks, by `keyOfBlock`, are a manifest and all that it lists. */
 export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Block>): Promise<boolean> {
-  const reader = { get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('the block was not supplied')) }
+  const reader = {
+    get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('the block was not supplied')),
+  }
   const contents = await readManifest(reader, manifest).catch(() => undefined)
   return contents?.live.every(({ cid }) => blocks.has(keyOfBlock(cid))) === true
 }

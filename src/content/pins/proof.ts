@@ -99,7 +99,8 @@ export async function allProve(
   const eachProves = async (samples: readonly Sample[]) => {
     const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
     const failed = members.filter((_, index) => verdicts[index] === 'failed')
-    if (failed.length > 0) deps.log.warn(`${root} is kept on this machine, because verification failed on ${failed.join(', ')}`)
+    if (failed.length > 0)
+      deps.log.warn(`${root} is kept on this machine, because verification failed on ${failed.join(', ')}`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
   if (pick) return await eachProves([await randomSample(deps, root, members, signal, pick)])

@@ -28,7 +28,10 @@ export type ServeDeps = Context & { coordinator: Coordinator; holder: Holder; re
 export function answerCalls(deps: ServeDeps): AnswerCall {
   return async (bytes, from) => {
     if (!deps.membership.proven(from))
-      throw new PinsError('NOT_MEMBER', 'the contacted peer has not verified that you are a member; join the cluster first')
+      throw new PinsError(
+        'NOT_MEMBER',
+        'the contacted peer has not proven that you are a member; join the cluster first',
+      )
     return answers.encode(await handleRequest(deps, requests.decode(bytes), from))
   }
 }

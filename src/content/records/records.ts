@@ -75,9 +75,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const table = new GroupCommitTable(deps.table)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
-  opening.defer(() =>
-    dots.close().catch((error) => log.warn(`the store was not closed cleanly: ${sentenceOf(error)}`)),
-  )
+  opening.defer(() => dots.close().catch((error) => log.warn(`the store was not closed cleanly: ${sentenceOf(error)}`)))
   const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })

@@ -64,7 +64,10 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
 async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Promise<Answer> {
   const { membership, rings, layouts } = deps
   if (!membership.proven(from))
-    throw new RecordsError('NOT_MEMBER', 'the contacted peer has not verified that you are a member; join the cluster first')
+    throw new RecordsError(
+      'NOT_MEMBER',
+      'the contacted peer has not proven that you are a member; join the cluster first',
+    )
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
   layouts.noteRelease(from, stamp === undefined)
   if (epoch !== rings.epoch && ringMatters(request)) {
@@ -195,9 +198,13 @@ function requireComplete({ isIncomplete }: Readiness): void {
 // Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.
 function requireStay({ rings }: ServeDeps): void {
   if (rings.stays) return
-  throw new RecordsError('RING_CHANGED', 'this peer is leaving the cluster and accepts no more records for other members', {
-    retryable: true,
-  })
+  throw new RecordsError(
+    'RING_CHANGED',
+    'this peer is leaving the cluster and accepts no more records for other members',
+    {
+      retryable: true,
+    },
+  )
 }
 
 /** Issues a write on this peer. `onDecided` receives the new set before it is durable. Throws like `act`. */

@@ -185,7 +185,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const block = entry?.kind === 'reference' ? Block.known(cid, bytes) : Block.matching(cid, bytes)
     if (block) return block
     if (entry) await this.#discard([{ key: cid.multihash.bytes, entry }])
-    throw new StoreError('CORRUPT', `block ${cid} has rotted (its data on the disk is damaged); it was set aside, and can be fetched again`)
+    throw new StoreError(
+      'CORRUPT',
+      `block ${cid} has rotted (its data on the disk is damaged); it was set aside, and can be fetched again`,
+    )
   }
 
   async unverified(cid: CID, options: Abortable = {}): Promise<Uint8Array> {

@@ -194,9 +194,13 @@ export class CallClient {
   }
 
   #full(): CoreError {
-    return new CoreError('CALLS_FULL', `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`, {
-      retryable: true,
-    })
+    return new CoreError(
+      'CALLS_FULL',
+      `${limits.callsWaitingMax} requests to ${this.#peer} are already waiting; try again`,
+      {
+        retryable: true,
+      },
+    )
   }
 }
 

@@ -67,7 +67,8 @@ export class LockedFolder implements BlockReader {
       const block = await this.#open(name, cid.code)
       if (block && keyOfBlock(block.cid) === keyOfBlock(cid)) return Block.known(cid, block.bytes)
     }
-    const why = 'this machine has only part of that locked state of the folder; try a later time, or another machine that stores the folder'
+    const why =
+      'this machine has only part of that locked state of the folder; try a later time, or another machine that stores the folder'
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
 

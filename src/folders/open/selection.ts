@@ -11,7 +11,10 @@ import type { Directory } from '../map/types.ts'
 export function parseSelection(subpaths: readonly string[]): string[] | undefined {
   if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
     throw refusal('the selection must be a list of paths')
-  if (subpaths.length === 0) throw refusal("select at least one path; 'potluck folder close' stops synchronizing the whole folder on this machine")
+  if (subpaths.length === 0)
+    throw refusal(
+      "select at least one path; 'potluck folder close' stops synchronizing the whole folder on this machine",
+    )
   const paths = new Set(subpaths.map(parseSubpath))
   if (paths.has('')) return undefined
   const outermost = [...paths].filter((path) => !parentsOf(path).some((parent) => paths.has(parent)))

@@ -58,7 +58,9 @@ export function parseKitKey(typed: string): KitKey {
   if (compact.includes('potluckkey') && first === undefined)
     throw invalid("this is the recovery key of one folder; use it with 'potluck folder recover'")
   if (first === undefined)
-    throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and 'potluck kit create' prints it`)
+    throw invalid(
+      `this is not the key of a kit: such a key starts with '${prefix}', and 'potluck kit create' prints it`,
+    )
   // The first part has a fixed length, so the dot may be left out.
   const [own, others] =
     second === '' ? [first.slice(0, firstCharacters), first.slice(firstCharacters)] : [first, second]

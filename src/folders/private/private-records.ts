@@ -33,7 +33,8 @@ export interface PrivateRecordsDeps {
 }
 
 const closedText = 'it has closed the folder'
-const rollbackText = 'an outdated state of the folder on that machine was received, and is ignored because a newer one is known'
+const rollbackText =
+  'an outdated state of the folder on that machine was received, and is ignored because a newer one is known'
 
 export class PrivateRecords extends FolderRecords {
   readonly #deps: PrivateRecordsDeps

@@ -62,7 +62,9 @@ export function parseRecoveryKey(typed: string): RecoveryKey {
   if (text === undefined && compact.includes('potluckkit'))
     throw invalid("this is the key of a recovery kit; use it with 'potluck kit restore'")
   if (text === undefined)
-    throw invalid(`this is not a recovery key: a recovery key starts with '${prefix}', and 'potluck folder key' prints it`)
+    throw invalid(
+      `this is not a recovery key: a recovery key starts with '${prefix}', and 'potluck folder key' prints it`,
+    )
   const letters = lettersOf(text)
   const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)
   const body = bytes.subarray(0, -checksumBytes)

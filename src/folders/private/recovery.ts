@@ -60,7 +60,8 @@ export const lockedText = 'the machines that store the folder have newer changes
 /** In the table of a recovered folder: the ID that it had before. */
 const sourceRow = 'recovered-from'
 
-export const rescueText = "For locked data, run 'potluck config lock.rescue true' on the machine that stores it, and add --at"
+export const rescueText =
+  "For locked data, run 'potluck config lock.rescue true' on the machine that stores it, and add --at"
 
 /** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
 export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing): Promise<Source> {
@@ -227,7 +228,8 @@ class Download {
     const { id, name, ring, records, rejected, signal, onProgress } = this.#source
     await using writer = this.#store.writer(lease)
     for (let frame = await next(); ; frame = await next()) {
-      if (frame.kind === 'refused') throw new FoldersError('RECOVERY_REFUSED', 'the machine that stores the folder no longer accepts this key')
+      if (frame.kind === 'refused')
+        throw new FoldersError('RECOVERY_REFUSED', 'the machine that stores the folder no longer accepts this key')
       if (frame.kind === 'end') {
         this.#absent = frame.absent
         return await writer.flush({ signal })

@@ -225,7 +225,9 @@ export class FolderNames implements Worker {
     if (found.rivals.some((rival) => rival.id === id)) return
     if (guard.isRestricted && !(await guard.confirmEnd(folder.options, found))) return
     if (!isOpen()) return
-    this.#deps.log.info(`the folder '${name}'${whereIs(folder.options)} has been removed from the cluster; its local files are kept`)
+    this.#deps.log.info(
+      `the folder '${name}'${whereIs(folder.options)} has been removed from the cluster; its local files are kept`,
+    )
     await this.#folders.close(name, { hasEnded: found.isEnded && folder.isKnown === true })
   }
 

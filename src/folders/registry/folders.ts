@@ -427,7 +427,8 @@ export class Folders implements AsyncDisposable {
   }
 
   #requireRunning(): void {
-    if (this.#isClosed) throw new FoldersError('FOLDER_PAUSED', 'this peer stopped or left its cluster during the operation')
+    if (this.#isClosed)
+      throw new FoldersError('FOLDER_PAUSED', 'this peer stopped or left its cluster during the operation')
   }
 
   #requireFree(request: OpenFolderRequest, except?: OpenFolder): void {

@@ -72,8 +72,13 @@ export function whereIs({ path }: Pick<OpenFolderRequest, 'path'>): string {
 export function nameTaken({ name, path }: OpenFolderRequest, here: string | undefined): FoldersError {
   if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
   const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
-  const why = here ? `is open here already, at ${here}` : `exists already: '${joining}' synchronizes this directory with it`
-  return new FoldersError('FOLDER_EXISTS', `the folder '${name}' ${why}; for a separate folder, choose another name with --name`)
+  const why = here
+    ? `is open here already, at ${here}`
+    : `exists already: '${joining}' synchronizes this directory with it`
+  return new FoldersError(
+    'FOLDER_EXISTS',
+    `the folder '${name}' ${why}; for a separate folder, choose another name with --name`,
+  )
 }
 
 /** Throws UPGRADE_NEEDED. */

@@ -66,7 +66,10 @@ export class FolderTrash {
     this.#guard.requireRight('restoreFolder')
     const known = await records.get(name, options)
     if (known?.ids.some((id) => !ids.includes(id)))
-      throw new FoldersError('FOLDER_EXISTS', `another folder is called '${name}' now; remove that folder before restoring this one`)
+      throw new FoldersError(
+        'FOLDER_EXISTS',
+        `another folder is called '${name}' now; remove that folder before restoring this one`,
+      )
     if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
     for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
     // Any machine that opens the folder merges these states, even if it never had the folder.

@@ -87,7 +87,9 @@ export class FolderViews implements AsyncDisposable {
     }
     view.cancelExpiry = this.#deps.clock.timer(folderLimits.viewIdleMs, () => {
       this.#turns.run(expire).catch((error: unknown) => {
-        this.#deps.log.warn(`the file list of the folder '${name}' cannot be released until the next start: ${sentenceOf(error)}`)
+        this.#deps.log.warn(
+          `the file list of the folder '${name}' cannot be released until the next start: ${sentenceOf(error)}`,
+        )
       })
     })
   }

@@ -168,7 +168,9 @@ export class FolderReplication implements AsyncDisposable {
     if (!this.#folder.state.cid) {
       const none = { wanted, copies: 0, copiesWithAway: 0, holders: [], groups: 0 }
       const isEmpty = this.#folder.others.every(({ root }) => !root)
-      return isEmpty ? { ...none, state: 'safe' } : { ...none, state: 'unknown', why: 'its file list has not arrived on this machine' }
+      return isEmpty
+        ? { ...none, state: 'safe' }
+        : { ...none, state: 'unknown', why: 'its file list has not arrived on this machine' }
     }
     await this.set.load(options)
     const legacy = this.#countsWhole ? await legacyStatus(this.#folder, this.#deps, options) : undefined

@@ -137,7 +137,9 @@ export class SpaceWatch implements Worker {
     } else if (isHistoryToBlame(sizes, space) && (await folder.replication.isOnAnotherMachine())) {
       await this.#folders.configure(name, { lean: true, isShort: true }, { signal })
       this.#collections = 0
-      this.#log.warn(`the store's disk is full, so the folder '${name}' relies on other machines to store its earlier versions`)
+      this.#log.warn(
+        `the store's disk is full, so the folder '${name}' relies on other machines to store its earlier versions`,
+      )
     }
   }
 }

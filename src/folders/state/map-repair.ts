@@ -44,7 +44,9 @@ export class MapRepair extends WakeableWorker implements Disposable {
   }
 
   status(): string {
-    return this.#damaged.length > 0 ? `parts of ${this.#damaged.join(', ')} cannot be fetched now` : 'no file list is damaged'
+    return this.#damaged.length > 0
+      ? `parts of ${this.#damaged.join(', ')} cannot be fetched now`
+      : 'no file list is damaged'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -44,11 +44,15 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
       `serves content by CID only when it listens on loopback, not on ${listener}; use 'potluck link' to share content`,
     )
   if (!loopbackAddress.test(address)) return refused('accepts requests only from the machine that it runs on')
-  if (forwarding.some((name) => headers[name] !== undefined)) return refused('serves only shared links through a reverse proxy')
+  if (forwarding.some((name) => headers[name] !== undefined))
+    return refused('serves only shared links through a reverse proxy')
   if (!loopbackHost.test(host)) return refused('answers to loopback names only, such as localhost')
   if (isForeignPage(headers, host)) return refused('does not accept requests from other web sites')
   if (kind !== 'ipfs' && !hasToken)
-    return { status: 401, why: 'resolving a name requires this peer\'s API token, which is in api.json in its home directory' }
+    return {
+      status: 401,
+      why: "resolving a name requires this peer's API token, which is in api.json in its home directory",
+    }
   return undefined
 }
 

@@ -134,7 +134,8 @@ async function recordReply(
   signal: AbortSignal,
 ): Promise<Reply> {
   const [name = '', ...below] = asked.names.filter((part) => part !== '')
-  if (below.length > 0) throw new Refused(400, 'an IPNS record can be requested only for a name, not for a path below the name')
+  if (below.length > 0)
+    throw new Refused(400, 'an IPNS record can be requested only for a name, not for a path below the name')
   const record = await routing.ipns(parseIpnsName(name), { signal })
   if (!record) throw new Refused(502, `no valid record was found for /ipns/${name}`)
   const filename = asked.filename ?? `${name}.ipns-record`

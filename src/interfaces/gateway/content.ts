@@ -118,7 +118,9 @@ function localOnlyReader({ content, isHere }: RequestContext): BlockReader {
   return {
     get: (cid, options) => {
       if (isHere(cid)) return content.get(cid, options)
-      return Promise.reject(new Refused(412, `${cid} is not on this machine, and the request allows only cached content (only-if-cached)`))
+      return Promise.reject(
+        new Refused(412, `${cid} is not on this machine, and the request allows only cached content (only-if-cached)`),
+      )
     },
   }
 }
@@ -156,7 +158,10 @@ async function fileReply(reader: RequestContext, found: Resolved, file: Resolved
   const node = unixfsOf(file.block)
   if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a folder`)
   if (node.type === 'node')
-    throw new Refused(406, `${file.cid} is structured data, not a file: '?format=raw' gives its block, and '?format=car' the whole DAG`)
+    throw new Refused(
+      406,
+      `${file.cid} is structured data, not a file: '?format=raw' gives its block, and '?format=car' the whole DAG`,
+    )
   // Content that fits in its root block needs no further reads.
   const whole = node.type === 'symlink' ? node.target : node.links.length === 0 ? node.data : undefined
   const begun = new FirstBlocksCache(reader.content, file.block)

@@ -204,7 +204,8 @@ async function respond(
   response: ServerResponse,
 ): Promise<void> {
   const gone = abortOnDisconnect(response, 'the reader went away')
-  const late = () => new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
+  const late = () =>
+    new BaseError('TIMED_OUT', `the content was not found within ${gatewayTimes.gatewayMs / 1000} seconds`)
   const begun = deps.clock.timer(gatewayTimes.gatewayMs, () => gone.abort(late()))
   const isHead = request.method === 'HEAD'
   const send = (reply: Reply) => sendReply(response, reply, { isHead, signal: gone.signal, begun })

@@ -89,7 +89,11 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
     }
     if (request.headers.origin !== undefined) return refuse(reply, 403, 'this hub does not answer web pages')
     if (!tokens.some((token) => hasToken(request, token)))
-      return refuse(reply.header('www-authenticate', 'Bearer'), 401, 'this hub requires the token of its private network')
+      return refuse(
+        reply.header('www-authenticate', 'Bearer'),
+        401,
+        'this hub requires the token of its private network',
+      )
   })
   app.addHook('preHandler', async (_request, reply) => {
     searches++

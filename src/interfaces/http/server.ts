@@ -128,6 +128,9 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
     if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
     if (!hasToken(request, token))
-      throw new NodeError('TOKEN_INVALID', 'the token is missing or wrong; it is in api.json in potluck\'s home directory')
+      throw new NodeError(
+        'TOKEN_INVALID',
+        "the token is missing or wrong; it is in api.json in potluck's home directory",
+      )
   })
 }

@@ -23,7 +23,8 @@ export function bytesFrom(value: unknown, what: string): Uint8Array {
   if (!isChunk(value)) throw wrongArgument(what, 'bytes or text', value)
   if (typeof value === 'string') return Buffer.from(value)
   const buffer = ArrayBuffer.isView(value) ? value.buffer : value
-  if ((buffer as ArrayBuffer).detached) throw new NodeError('REQUEST_INVALID', `${what} has a detached buffer: its memory was transferred`)
+  if ((buffer as ArrayBuffer).detached)
+    throw new NodeError('REQUEST_INVALID', `${what} has a detached buffer: its memory was transferred`)
   return Buffer.from(new Uint8Array(buffer, 'byteOffset' in value ? value.byteOffset : 0, value.byteLength))
 }
 

@@ -109,7 +109,10 @@ async function homeFrom({ home, temporary }: Options, scope: Scope): Promise<Hom
   if (typeof (home ?? '') !== 'string') throw wrongArgument('home', 'a path', home)
   if (!temporary) return new Home(homePath(home as string | undefined, process.env))
   if (typeof home === 'string')
-    throw new NodeError('CONFIG_INVALID', "a temporary peer deletes its home directory, so the option 'home' is not allowed")
+    throw new NodeError(
+      'CONFIG_INVALID',
+      "a temporary peer deletes its home directory, so the option 'home' is not allowed",
+    )
   const path = await mkdtemp(join(tmpdir(), 'potluck-')).catch((cause: unknown) => {
     throw new NodeError('HOME_INVALID', `cannot create a temporary home directory: ${sentenceOf(cause)}`, { cause })
   })

@@ -45,7 +45,8 @@ export async function openLoop(
     // `Promise.all` below reports failures.
     one.catch(() => {})
     all.push(one)
-    if (all.length - tookMs.length > unansweredMax) throw new Error(`too many requests are unanswered at ${perSecond.toFixed(0)} per second`)
+    if (all.length - tookMs.length > unansweredMax)
+      throw new Error(`too many requests are unanswered at ${perSecond.toFixed(0)} per second`)
   }
   await Promise.all(all)
   return tookMs

@@ -128,7 +128,8 @@ async function measureLarge(client: BenchClient, { sizeBytes }: S3Options): Prom
 }
 
 async function get(client: BenchClient, key: string, expectedBytes: number): Promise<void> {
-  if ((await client.send('GET', `/${benchBucket}/${key}`)) !== expectedBytes) throw new Error(`the download of ${key} has the wrong size`)
+  if ((await client.send('GET', `/${benchBucket}/${key}`)) !== expectedBytes)
+    throw new Error(`the download of ${key} has the wrong size`)
 }
 
 async function measureListing(options: BenchOptions): Promise<Figure> {

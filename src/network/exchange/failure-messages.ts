@@ -37,7 +37,8 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
   const nobody = lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
   const who = found === 0 ? nobody : `of ${found} providers ${told.join(' and ')}`
   const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
-  const kept = report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
+  const kept =
+    report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
   const why = `no reachable peer supplied ${cid}: ${who}.${kept} Is the peer that has it running and connected ('potluck peers')?`
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }

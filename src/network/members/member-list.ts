@@ -218,10 +218,16 @@ export class MemberList {
   async forget(peer: PeerId): Promise<void> {
     const { signer, table } = this.#deps
     if (peer === signer.self)
-      throw new MembersError('FORGET_SELF', 'a member cannot forget itself: run \'potluck leave\' here, or \'potluck forget\' on another machine')
+      throw new MembersError(
+        'FORGET_SELF',
+        "a member cannot forget itself: run 'potluck leave' here, or 'potluck forget' on another machine",
+      )
     if (this.isForgotten(peer)) return
     if (!this.#entries.has(peer) && !this.#deps.admissions?.standingOf(peer))
-      throw new MembersError('MEMBER_UNKNOWN', `${peer} is not a member of this cluster; 'potluck members' lists the members`)
+      throw new MembersError(
+        'MEMBER_UNKNOWN',
+        `${peer} is not a member of this cluster; 'potluck members' lists the members`,
+      )
     if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
@@ -316,7 +322,9 @@ export class MemberList {
     const { claims, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
     if (isNews) this.#reportDuplicate()
     if (!claims) return
-    log.info(`this peer has been a member before, as incarnation ${claim.incarnation}: continuing with a higher incarnation number`)
+    log.info(
+      `this peer has been a member before, as incarnation ${claim.incarnation}: continuing with a higher incarnation number`,
+    )
     this.#outbidding = claim.incarnation + outbidBy
     this.refute(this.#outbidding)
   }
@@ -334,7 +342,10 @@ export class MemberList {
   #warnFull({ peer }: Entry): void {
     const { log } = this.#deps
     // Warn only once, since the rejected entry keeps arriving.
-    if (!this.#isFull) log.warn(`this cluster has reached its member limit, so ${peer} was not added; remove lost machines with 'potluck forget'`)
+    if (!this.#isFull)
+      log.warn(
+        `this cluster has reached its member limit, so ${peer} was not added; remove lost machines with 'potluck forget'`,
+      )
     this.#isFull = true
   }
 

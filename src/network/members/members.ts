@@ -60,7 +60,10 @@ export async function openMembers(deps: MembersDeps, options: MembersOptions): P
 
 function checkOptions(zone: string, capacity: number): void {
   if (!isZone(zone))
-    throw new MembersError('ZONE_INVALID', `a zone is 1 to ${limits.zoneBytesMax} bytes of printable text, such as 'home'`)
+    throw new MembersError(
+      'ZONE_INVALID',
+      `a zone is 1 to ${limits.zoneBytesMax} bytes of printable text, such as 'home'`,
+    )
   if (!Number.isSafeInteger(capacity) || capacity < 0)
     throw new MembersError('CAPACITY_INVALID', `a capacity is a whole number of bytes, 0 or more, not ${capacity}`)
 }

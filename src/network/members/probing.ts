@@ -140,7 +140,13 @@ export class Probing implements Worker {
     try {
       // Leave time for our answer to reach the requester before its deadline.
       const limitMs = Math.min(withinMs, times.callMs) * 0.8
-      await withDeadline(clock, limitMs, 'a ping on behalf of another member', () => this.#ping(peer, { limitMs }), this.#until)
+      await withDeadline(
+        clock,
+        limitMs,
+        'a ping on behalf of another member',
+        () => this.#ping(peer, { limitMs }),
+        this.#until,
+      )
       return answers.ask.encode({ isReached: true })
     } catch (error) {
       return answers.ask.encode({ isReached: isAnswer(error) })

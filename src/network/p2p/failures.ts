@@ -26,7 +26,8 @@ const namedReasons: Record<string, string> = {
   AbortError: 'no answer in time',
   NoValidAddressesError: 'no usable address is known for that peer',
   NotFoundError: 'no usable address is known for that peer',
-  LimitedConnectionError: 'that peer is reachable only through a public relay, whose limits are too low for this operation',
+  LimitedConnectionError:
+    'that peer is reachable only through a public relay, whose limits are too low for this operation',
   ConnectionDeniedError: 'it accepts no more connections now',
 }
 
@@ -69,7 +70,7 @@ function dialReason(error: unknown): string {
 
 function handshakeReason(message: string): string {
   if (/abort|timed? ?out/i.test(message)) return 'no answer in time'
-  if (/decrypt|tag|cipher/i.test(message)) return otherNetworkReason
+  if (/decrypt|\btag\b|cipher/i.test(message)) return otherNetworkReason
   return 'the program at that address is not a libp2p peer, or it closed the connection'
 }
 

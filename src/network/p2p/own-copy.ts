@@ -59,7 +59,9 @@ export class OwnCopy extends WakeableWorker {
   }
 
   status(): string {
-    return this.#isDetected() ? 'a copy of this peer\'s home directory is in use on another machine' : 'no copy of this home directory was detected'
+    return this.#isDetected()
+      ? "a copy of this peer's home directory is in use on another machine"
+      : 'no copy of this home directory was detected'
   }
 
   /** Adds addresses to check: this identity used them before, or was reported there. */

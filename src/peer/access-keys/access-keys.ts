@@ -153,7 +153,9 @@ export class AccessKeys implements PeerKeys {
       const { key, maker } = known
       if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
       if (key.isAdmin || key.isDevice)
-        throw invalid(`the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`)
+        throw invalid(
+          `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
+        )
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
       if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
       // The key must not gain the rights of this machine, which becomes its creator.

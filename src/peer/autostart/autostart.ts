@@ -210,7 +210,10 @@ export class Autostart {
     const other = await this.#otherHome(service)
     if (other === undefined) return service
     const advice = `give this home directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
-    throw new NodeError('SERVICE_FAILED', `the service ${service.name} belongs to another home directory, ${other}; ${advice}`)
+    throw new NodeError(
+      'SERVICE_FAILED',
+      `the service ${service.name} belongs to another home directory, ${other}; ${advice}`,
+    )
   }
 
   /**

@@ -41,9 +41,13 @@ function accountOf(uid: number): Owner {
     const { username: name, gid, homedir: userHome } = userInfo()
     return { name, uid, gid, userHome }
   } catch (cause) {
-    throw new NodeError('SERVICE_FAILED', `potluck's home directory belongs to the user ID ${uid}, which has no account here`, {
-      cause,
-    })
+    throw new NodeError(
+      'SERVICE_FAILED',
+      `potluck's home directory belongs to the user ID ${uid}, which has no account here`,
+      {
+        cause,
+      },
+    )
   } finally {
     process.seteuid?.(0)
   }

@@ -157,7 +157,10 @@ class FolderBucket extends BucketReads implements Bucket {
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
     if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
-      throw new NodeError('REQUEST_INVALID', `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`,
+      )
     const names = pathOfKey(key)
     requireOutsideRules(names)
     if (content) requireDepth(names.length)

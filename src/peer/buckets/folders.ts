@@ -205,7 +205,9 @@ export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boo
 /** Throws ROLE_REFUSED unless the grant allows this use. `folder` is as in `covers`. */
 function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
   if (!covers(grant, folder))
-    throw refused(`this key has no access to the folder '${name}'; 'potluck key create --folder' creates a key with access`)
+    throw refused(
+      `this key has no access to the folder '${name}'; 'potluck key create --folder' creates a key with access`,
+    )
   if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
     throw refused(grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read')
 }

@@ -54,7 +54,9 @@ export class Lifecycle implements Worker {
       if (folder.access === 'write' && folder.options.mode === 'both' && !folder.options.isPaused)
         await this.#check(objects!, folder, signal).catch((error: unknown) => {
           signal.throwIfAborted()
-          this.#deps.log.debug(`the lifecycle rules of '${folder.options.name}' cannot be applied yet: ${sentenceOf(error)}`)
+          this.#deps.log.debug(
+            `the lifecycle rules of '${folder.options.name}' cannot be applied yet: ${sentenceOf(error)}`,
+          )
         })
     return whileActive(bucketLimits.lifecycleCheckMs)
   }

@@ -287,7 +287,8 @@ export const configKeys: KeyDocs = {
   'repair.rate': {
     atOnce: true,
     fallback: 0,
-    explain: 'bytes per second at which this machine downloads the copies that it stores for the cluster, such as 20MB; 0 is no limit',
+    explain:
+      'bytes per second at which this machine downloads the copies that it stores for the cluster, such as 20MB; 0 is no limit',
     show: exactSize,
     parse: amount(parseRate, Number.MAX_SAFE_INTEGER, 'a size per second such as 20MB, or 0 for no limit'),
   },

@@ -41,7 +41,9 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
   const noted = places.get(placeRow)
   if (noted && place.equals(noted)) return
   if (noted) {
-    log.warn('this home directory seems to be a copy, was restored from a backup, or has a new identity; it now uses a new writer ID, so that its edits are not mistaken for old ones')
+    log.warn(
+      'this home directory seems to be a copy, was restored from a backup, or has a new identity; it now uses a new writer ID, so that its edits are not mistaken for old ones',
+    )
     await renewStore(store.table('records'))
     await disownGroups(store.table(clusterTables.pins))
     const [members, folders] = [store.table(clusterTables.members), store.table('folders')]

@@ -55,7 +55,9 @@ export function problemsWithout(all: Contents, left: Contents | undefined, own: 
   return [
     ...ofFolders(left),
     ...left.problems,
-    ...behind.map(({ name }) => `${name}: its latest changes have not reached the other machines; run 'potluck wait' first`),
+    ...behind.map(
+      ({ name }) => `${name}: its latest changes have not reached the other machines; run 'potluck wait' first`,
+    ),
     ...unknown.map(({ name }) => `${name}: no machine that answered knows this folder`),
   ].map((problem) => `without the machines that would be lost with this one, ${problem}`)
 }

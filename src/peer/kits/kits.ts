@@ -55,7 +55,10 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   const { ledger } = online.components
   await requireUpgraded(online, { signal })
   if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
-    throw new NodeError('REQUEST_INVALID', `a cluster has at most ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `a cluster has at most ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`,
+    )
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!

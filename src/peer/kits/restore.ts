@@ -147,7 +147,8 @@ async function uncoveredBy(
 /** Restores as much as it can. Then throws RECOVERY_INCOMPLETE if anything is missing. */
 export async function restoreKit(deps: KitsDeps, typed: string, path: string, options: Options): Promise<KitRestored> {
   const { needOnline, placeOf, clock } = deps
-  if (typeof path !== 'string' || path === '') throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
+  if (typeof path !== 'string' || path === '')
+    throw new NodeError('REQUEST_INVALID', 'name the directory to restore into')
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   requireFlag('trash', options.trash)
   const parent = await placeOf(path)

@@ -176,5 +176,9 @@ function unanswered(failures: readonly unknown[], holders: readonly KitHolder[])
         'RECOVERY_REFUSED',
         `no machine that answered knows this kit: the kit belongs to another cluster, the machines have been off since it was made, or the port is wrong; the default is 4101 (${list}). Name another machine with --from`,
       )
-    : new NetError('DIAL_FAILED', `no machine that stores the folders could be reached (${list}). Name one with --from HOST`, { retryable: true })
+    : new NetError(
+        'DIAL_FAILED',
+        `no machine that stores the folders could be reached (${list}). Name one with --from HOST`,
+        { retryable: true },
+      )
 }

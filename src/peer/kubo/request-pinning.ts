@@ -79,7 +79,7 @@ export async function verdictOfKept(deps: RpcDeps, { id, pin }: ServiceRequest, 
   const info = await pins?.status(root, { signal })
   if (info) {
     const wanted = Math.max(1, Math.min(info.copies, holdersPossible(pinning, undefined)))
-    const details = `${info.held} of ${wanted} copies are verified`
+    const details = `${info.held} of ${wanted} copies are proven`
     if (info.held >= wanted) return { status: 'pinned', details }
     return { status: 'pinning', details: info.why ? `${details}; ${info.why}` : details }
   }

@@ -47,7 +47,9 @@ const link = map('link', {
 })
 export type Link = TypeOf<typeof link>
 
-const links = message(link, { refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} among its links`) })
+const links = message(link, {
+  refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} among its links`),
+})
 
 /** The table of links, keyed by the hash of the secret so that lookup time reveals nothing about a secret. */
 export class LinkTable {

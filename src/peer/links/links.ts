@@ -73,7 +73,10 @@ export class Links extends WakeableWorker implements PeerLinks {
       const madeMs = clock.nowMs()
       const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
       if (upload ? asItIsNow : maxSize !== undefined)
-        throw new NodeError('REQUEST_INVALID', 'only an upload link has a size limit, and an upload link cannot point to a snapshot')
+        throw new NodeError(
+          'REQUEST_INVALID',
+          'only an upload link has a size limit, and an upload link cannot point to a snapshot',
+        )
       if (expiresMs !== undefined && !(expiresMs > madeMs && expiresMs <= lastDateMs))
         throw new NodeError('REQUEST_INVALID', 'the expiry of a link must be in the future, and before the year 275760')
       if (password === '') throw new NodeError('REQUEST_INVALID', 'a password must have at least one character')

@@ -81,7 +81,8 @@ function reachOf(url: string): Place['for'] {
 
 const ranks = { machine: 0, home: 1, everybody: 2 }
 
-const ways = 'docs/reference/links.md explains how to make links work from the internet: with an open port, a web server with a certificate, or a hub'
+const ways =
+  'docs/reference/links.md explains how to make links work from the internet: with an open port, a web server with a certificate, or a hub'
 
 const howToOpen =
   "'potluck config links.home 0.0.0.0:8103' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet"
@@ -139,7 +140,8 @@ function verdictAt(place: Place, tries: readonly ProbeResult[]): (Verdict & { pr
   const [other] = others
   const asked = tries.filter(({ by }) => by !== undefined)
   if (other) return { url, opens: 'home', proofs, note: `${other.by} has reached the link in a test; ${ways}` }
-  if (asked.length === 0) return { url, opens: 'home', proofs, note: `no other machine was available to test the link; ${ways}` }
+  if (asked.length === 0)
+    return { url, opens: 'home', proofs, note: `no other machine was available to test the link; ${ways}` }
   return {
     url,
     opens: 'machine',

@@ -172,7 +172,10 @@ export class Receiving {
     if (inbox.files + sending.length > inboxLimits.filesMax)
       throw new NodeError('LINK_FULL', `this link accepts at most ${inboxLimits.filesMax} files`)
     if (sending.reduce((sum, { bytes }) => sum + bytes, inbox.bytes) > inbox.maxBytes)
-      throw new NodeError('LINK_FULL', `this link accepts ${givenSize(inbox.maxBytes)} in total, and the file does not fit`)
+      throw new NodeError(
+        'LINK_FULL',
+        `this link accepts ${givenSize(inbox.maxBytes)} in total, and the file does not fit`,
+      )
     return inbox
   }
 
@@ -190,7 +193,8 @@ const ended = (): NodeError => new NodeError('LINK_ENDED', 'this link has ended'
 
 function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFolder {
   if (!folder?.ids.includes(folderId)) throw ended()
-  if (folder.options.mode !== 'both') throw new NodeError('UPLOADS_FULL', 'this link does not accept files at the moment')
+  if (folder.options.mode !== 'both')
+    throw new NodeError('UPLOADS_FULL', 'this link does not accept files at the moment')
   folder.requireRunning()
   return folder
 }

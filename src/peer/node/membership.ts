@@ -279,7 +279,10 @@ export function memberNamed(members: Components['members'], names: MachineNames,
   if (member && known.length === 1) return member
   if (member) {
     const peers = known.map(({ peer }) => peer).join(' and ')
-    throw new NodeError('REQUEST_INVALID', `${known.length} machines are called '${given}': use one of their IDs, ${peers}`)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `${known.length} machines are called '${given}': use one of their IDs, ${peers}`,
+    )
   }
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))

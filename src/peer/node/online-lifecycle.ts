@@ -112,7 +112,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     if (this.#online) return this.#online
     if (this.#failure === undefined)
       throw new NodeError('NO_PEER', "no peer is running: start one with 'potluck start'")
-    throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, { retryable: true })
+    throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, {
+      retryable: true,
+    })
   }
 
   async open(config = this.#config): Promise<void> {

@@ -9,7 +9,9 @@ import { NodeError } from '../home/errors.ts'
 
 const shape = row('uptime', { watchedMs: count('time'), onMs: count('time'), lastMs: count('time') })
 export type Uptime = TypeOf<typeof shape>
-const rows = message(shape, { refuse: (what) => new NodeError('HOME_INVALID', `the stored uptime in the home directory has ${what}`) })
+const rows = message(shape, {
+  refuse: (what) => new NodeError('HOME_INVALID', `the stored uptime in the home directory has ${what}`),
+})
 
 export const uptimeTable = 'setup'
 const key = 'uptime'

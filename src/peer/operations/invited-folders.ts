@@ -17,7 +17,9 @@ const invalid = (why: string): NodeError => new NodeError('REQUEST_INVALID', why
 export function requireMayGrant({ folders, hub, role, friend, once }: InviteOptions): void {
   if (folders === undefined) return
   if (hub || role === 'storage' || friend !== undefined)
-    throw invalid('an invite for a storage machine or a hub cannot grant folders, because such machines must not read them')
+    throw invalid(
+      'an invite for a storage machine or a hub cannot grant folders, because such machines must not read them',
+    )
   if (once === false) throw invalid('an invite that grants folders admits only one machine')
   const isList = Array.isArray(folders) && folders.every((name) => typeof name === 'string' && name !== '')
   if (folders !== 'all' && !isList) throw invalid("folders must be 'all' or a list of private folders")
@@ -43,7 +45,10 @@ export async function foldersToGrant(
         [folder, ...others].map(({ id }) => ({ id, path: folders.get(id)?.options.path })),
       )
     if (folder.access === 'write') return folder
-    throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'; create the invite on a machine that can write to it`)
+    throw new CoreError(
+      'ROLE_REFUSED',
+      `this machine can only read the folder '${name}'; create the invite on a machine that can write to it`,
+    )
   }
   const found = new Set(chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find))
   if (found.size > grantsMax)

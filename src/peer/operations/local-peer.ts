@@ -438,7 +438,8 @@ export class LocalPeer implements Peer {
     const ref = typeof asked === 'object' ? undefined : asked
     const { preview, ...options } = typeof asked === 'object' ? asked : given
     if (preview !== undefined) {
-      if (ref !== undefined) throw new NodeError('REQUEST_INVALID', 'a preview covers all pins, and cannot be limited to one')
+      if (ref !== undefined)
+        throw new NodeError('REQUEST_INVALID', 'a preview covers all pins, and cannot be limited to one')
       const { clock } = this.#deps
       const online = this.#needOnline()
       const components = requireMember(online.components)

@@ -176,9 +176,13 @@ async function handOver(
     for (;;) {
       const possible = holdersPossible(pinning, pinning.components?.members.self)
       if (possible < count)
-        throw new PinsError('COPIES_UNAVAILABLE', `too few other machines can store it (${count} needed, ${possible} available)`, {
-          retryable: true,
-        })
+        throw new PinsError(
+          'COPIES_UNAVAILABLE',
+          `too few other machines can store it (${count} needed, ${possible} available)`,
+          {
+            retryable: true,
+          },
+        )
       const status = await pins.wait(cid, count, options)
       if (heldByOthers(pinning, status) >= count && (await pins.releaseOwnCopy(cid, { signal }))) return status
       await sleep(pinning.clock, times.pinWaitMs, signal)
@@ -218,7 +222,10 @@ export function unpinnedInfo(cid: string): PinInfo {
 /** Throws NOT_REMOVED. */
 export async function restorePin(pinning: PinningDeps, cid: CID, options: Abortable): Promise<PinInfo> {
   if (!(await clusterPins(pinning)?.restore(cid, options)))
-    throw new NodeError('NOT_REMOVED', `${cid} cannot be restored; 'potluck pin ls --removed' lists the pins that can be restored`)
+    throw new NodeError(
+      'NOT_REMOVED',
+      `${cid} cannot be restored; 'potluck pin ls --removed' lists the pins that can be restored`,
+    )
   return await pinStatus(pinning, cid, options)
 }
 

@@ -30,5 +30,8 @@ function changeOf({ members }: Cluster, names: MachineNames, asked: string): Cha
   if (kind === 'forget' && value) return { kind, peer: memberNamed(members, names, value).peer }
   if (kind === 'zone')
     return { kind, peer: members.self, zone: parseSetting('zone', value, '--preview') as Config['zone'] }
-  throw new NodeError('REQUEST_INVALID', `'${asked}' is not a change that can be previewed; use leave, forget=PEER or zone=NAME`)
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `'${asked}' is not a change that can be previewed; use leave, forget=PEER or zone=NAME`,
+  )
 }

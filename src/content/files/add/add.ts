@@ -141,7 +141,8 @@ function added(run: AddRun, path: string, root: Part): Added {
 
 async function wrapped(run: AddRun, { cid, tsize }: Part, path: string): Promise<Part> {
   const name = basename(resolve(path))
-  if (name === '') throw new FilesError('NAME_INVALID', `'${path}' cannot be wrapped in a directory, because it has no name`)
+  if (name === '')
+    throw new FilesError('NAME_INVALID', `'${path}' cannot be wrapped in a directory, because it has no name`)
   return await putDirectory({ profile: run.profile, writer: run }, [packed({ name, cid, tsize })])
 }
 

@@ -96,7 +96,10 @@ function fileNode(piece: Piece, block: Block): FileNode {
   if (piece.sizeBytes === undefined) return fileOf(block)
   const node = unixfsOf(block)
   if (node.type !== 'file' || node.sizeBytes !== piece.sizeBytes)
-    throw new FilesError('DAG_INVALID', `block ${block.cid} does not contain the expected ${piece.sizeBytes} bytes of file data`)
+    throw new FilesError(
+      'DAG_INVALID',
+      `block ${block.cid} does not contain the expected ${piece.sizeBytes} bytes of file data`,
+    )
   if (piece.depth > limits.fileDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.fileDepthMax} levels below its file`)
   return node

@@ -31,7 +31,11 @@ export class ZipMemoryBudget {
 
   /** Throws ARCHIVES_FULL if the budget is exhausted. */
   take(bytes: number): void {
-    if (bytes > this.#bytes) throw new FilesError('ARCHIVES_FULL', 'this folder has too many entries for the memory available for ZIP archives; download its subfolders separately')
+    if (bytes > this.#bytes)
+      throw new FilesError(
+        'ARCHIVES_FULL',
+        'this folder has too many entries for the memory available for ZIP archives; download its subfolders separately',
+      )
     this.#bytes -= bytes
   }
 

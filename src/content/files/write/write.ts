@@ -284,7 +284,10 @@ class Writing implements AsyncDisposable {
       const alike = foldedName(name)
       if (folded.has(alike)) this.#folds ??= await foldsNames(path, this.#random)
       if (folded.has(alike) && this.#folds)
-        throw new FilesError('NAME_INVALID', `'${join(path, name)}' and another file have names that this disk treats as the same, such as names that differ only in case`)
+        throw new FilesError(
+          'NAME_INVALID',
+          `'${join(path, name)}' and another file have names that this disk treats as the same, such as names that differ only in case`,
+        )
       names.add(name)
       folded.add(alike)
       const entry = { cid, path: pathIn(path, name), sizeBytes: tsize, fresh: !there.has(alike) }
@@ -304,7 +307,10 @@ class Writing implements AsyncDisposable {
       case 'directory':
       case 'shard':
         if (this.#folders.length >= limits.walkItemsMax)
-          throw new FilesError('DAG_TOO_LARGE', `the DAG has more than ${limits.walkItemsMax} folders waiting to be written at one time`)
+          throw new FilesError(
+            'DAG_TOO_LARGE',
+            `the DAG has more than ${limits.walkItemsMax} folders waiting to be written at one time`,
+          )
         this.#folders.push({ cid: block.cid, path })
         return
       case 'symlink':

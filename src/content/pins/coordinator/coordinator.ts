@@ -220,7 +220,9 @@ export class Coordinator extends WakeableWorker {
   /** Advice to the user about content that is larger than any member's capacity. */
   get spreadAdvice(): string {
     const pending = this.#deps.upgrades.pending()
-    return pending.length > 0 ? upgradeText('spreading content over several machines', pending) : "raise 'capacity' on some machines"
+    return pending.length > 0
+      ? upgradeText('spreading content over several machines', pending)
+      : "raise 'capacity' on some machines"
   }
 
   /** The largest capacity of any member. */

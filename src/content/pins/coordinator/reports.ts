@@ -148,7 +148,12 @@ function holderOf(
   if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
   if (answer.failedAudits > 0)
-    return { peer, state: 'failing', doneBytes, why: 'the machine reports a complete copy, but the copy failed verification' }
+    return {
+      peer,
+      state: 'failing',
+      doneBytes,
+      why: 'the machine reports a complete copy, but the copy failed verification',
+    }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
   // A member with a copy that is not in the record is about to be recorded, or released.
   if (answer.state === 'held' && !isNamed)
@@ -158,7 +163,7 @@ function holderOf(
       peer,
       state: 'failing',
       doneBytes,
-      why: 'the machine reports a complete copy, but the copy has not been verified recently',
+      why: 'the machine reports a complete copy, but the copy has not been proven recently',
     }
   return { peer, state: answer.state, doneBytes, why }
 }

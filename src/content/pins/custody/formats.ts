@@ -18,7 +18,8 @@ import { PinsError } from '../errors.ts'
 import { pinLimits } from '../limits.ts'
 import { custodyLimits } from './limits.ts'
 
-const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `invalid record of removed content from a peer or the disk: ${what}`)
+const refuse = (what: string): PinsError =>
+  new PinsError('PIN_INVALID', `invalid record of removed content from a peer or the disk: ${what}`)
 const encoding = <T>(shape: Shape<T>): Message<T> => message(shape, { bytesMax: limits.recordValueBytesMax, refuse })
 
 const time = count('time')

@@ -14,7 +14,9 @@ export async function restoreAsAdmin(parts: Parts, cid: CID, options: Abortable)
   if (!(await restore(parts, cid, options))) return await rescuePin(parts, cid, options)
   await rescuePin(parts, cid, options).catch((error: unknown) => {
     options.signal?.throwIfAborted()
-    parts.log.warn(`${cid} was restored from the trash, but its data could not be fetched from the machines that kept it: ${sentenceOf(error)}`)
+    parts.log.warn(
+      `${cid} was restored from the trash, but its data could not be fetched from the machines that kept it: ${sentenceOf(error)}`,
+    )
   })
   return true
 }

@@ -106,7 +106,9 @@ export class FolderGroups extends LiveSet implements FolderSet {
     if (lost?.files) return { ...unproven, state: 'unavailable' }
     // If losses were found, the summary is valid only if the folder's state has not changed during the search.
     const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
-    const why = opened.isPaused ? 'the folder is paused on this machine, and its latest changes have no copies' : this.worker.failure
+    const why = opened.isPaused
+      ? 'the folder is paused on this machine, and its latest changes have no copies'
+      : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
     const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven
     const recent = lost

@@ -78,7 +78,7 @@ export class LocalGroups extends WakeableWorker {
   }
 
   status(): string {
-    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not verified on another machine yet`
+    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not proven on another machine yet`
   }
 
   get(key: string): LocalGroup | undefined {

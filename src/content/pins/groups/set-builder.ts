@@ -138,7 +138,8 @@ export class SetBuilder {
   /** Throws NOT_KEPT if holders may have dropped some groups, because their pin requests were not renewed in time. */
   requireUnexpired(): void {
     if (this.#groups === 0 || this.#deps.time.nowMs() - this.#renewedAtMs < groupTimes.stagedMs * 0.9) return
-    const why = 'adding the content made no progress for a day, and the parts that were sent may have been deleted; add it again'
+    const why =
+      'adding the content made no progress for a day, and the parts that were sent may have been deleted; add it again'
     throw new PinsError('NOT_KEPT', why, { retryable: true })
   }
 

@@ -69,7 +69,11 @@ export function admit(
   if (!replica && isTrash(pin)) return { action: 'refuse', why: 'the content has been removed' }
   // An excluded member is asked only to take over from the last holder, or because it was a holder before.
   if (others === 0 && pin.group?.placement.excluded.includes(self) && !replica?.wasHeld)
-    return { action: 'refuse', why: 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)', releases: true }
+    return {
+      action: 'refuse',
+      why: 'the machine keeps only part of the folder, or keeps it only as ordinary files (lean)',
+      releases: true,
+    }
   const isPreferred = pin.group?.placement.preferred.includes(self) === true
   const needsSpace = !replica && !isPreferred
   if (needsSpace && refusal !== undefined) return { action: 'refuse', why: refusal }

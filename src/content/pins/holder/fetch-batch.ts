@@ -20,7 +20,8 @@ export async function fetchBatch(
   { replicas, sources, isAborted, signal }: Batch,
 ): Promise<void> {
   const sizeBytes = replicas.reduce((sum, replica) => sum + replica.sizeBytes, 0)
-  if (room.verdict(sizeBytes) !== 'fits') throw new PinsError('NO_ROOM', 'there may be no space for the whole batch of pins')
+  if (room.verdict(sizeBytes) !== 'fits')
+    throw new PinsError('NO_ROOM', 'there may be no space for the whole batch of pins')
   using lease = store.lease(`hold ${replicas.length} pins`, { isHeld: true })
   using reservation = room.reserve(sizeBytes, lease)
   const { controller, detach } = linkedController(signal)

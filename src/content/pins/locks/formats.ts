@@ -6,7 +6,8 @@ import { releasePrefix } from '../custody/formats.ts'
 import { PinsError } from '../errors.ts'
 import { notice } from './notices.ts'
 
-const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `invalid lock from a peer or the disk: ${what}`)
+const refuse = (what: string): PinsError =>
+  new PinsError('PIN_INVALID', `invalid lock from a peer or the disk: ${what}`)
 const time = count('time')
 const name = maybe(text('name', limits.pinLabelCharactersMax))
 

@@ -56,7 +56,8 @@ export function isUntracked({ report, isBehind }: GroupState): boolean {
   return !report && !isBehind
 }
 
-export const untrackedText = 'the number of copies is unknown for some data, because no online machine reports where that data is stored; start any machines that are off'
+export const untrackedText =
+  'the number of copies is unknown for some data, because no online machine reports where that data is stored; start any machines that are off'
 
 export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBehind'>): boolean {
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true

@@ -107,5 +107,7 @@ function presenceAdvice(view: View, absent: readonly Member[]): string {
   if (doAllSleep(view.members))
     return ". Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on"
   const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
-  return doAllSleep(rest) ? ". To let one machine take over alone, first run 'potluck config presence always' on it" : ''
+  return doAllSleep(rest)
+    ? ". To let one machine take over alone, first run 'potluck config presence always' on it"
+    : ''
 }

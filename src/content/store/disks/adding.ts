@@ -101,7 +101,9 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
 
 function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
-    throw refused(`${path} is inside potluck's home directory; 'potluck disk add ${shellWord(host.home)}' adds the home directory itself`)
+    throw refused(
+      `${path} is inside potluck's home directory; 'potluck disk add ${shellWord(host.home)}' adds the home directory itself`,
+    )
   for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
     if (isInside(path, place.path)) throw refused(`${path} is inside the disk ${place.path}`)
     if (isInside(place.path, path)) throw refused(`${path} contains the disk ${place.path}`)

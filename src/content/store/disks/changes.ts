@@ -122,9 +122,15 @@ export class DiskChanges {
     await disks.check()
     const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
-    if (!disk) throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; 'potluck disk ls' lists them`)
+    if (!disk)
+      throw new StoreError(
+        'DISK_UNKNOWN',
+        `${given} is not one of potluck's disks on this machine; 'potluck disk ls' lists them`,
+      )
     if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
-      throw refused("potluck's home directory is the only place where this machine stores data; add a disk first with 'potluck disk add PATH'")
+      throw refused(
+        "potluck's home directory is the only place where this machine stores data; add a disk first with 'potluck disk add PATH'",
+      )
     return disk
   }
 

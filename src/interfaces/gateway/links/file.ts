@@ -94,7 +94,9 @@ export async function textOf(content: BlockReader, { cid, sizeBytes = 0 }: Resol
   const bytes = await beginningOf(content, cid, gatewayLimits.linkTextBytes, options)
   // The cut may split a UTF-8 sequence; `stream` drops the incomplete character.
   const text = new TextDecoder().decode(bytes, { stream: true })
-  return sizeBytes > gatewayLimits.linkTextBytes ? `${text}\n\n… The preview ends here. Download the file to read the rest.` : text
+  return sizeBytes > gatewayLimits.linkTextBytes
+    ? `${text}\n\n… The preview ends here. Download the file to read the rest.`
+    : text
 }
 
 async function beginningOf(content: BlockReader, cid: Resolved['cid'], length: number, { signal }: Abortable) {

@@ -73,7 +73,8 @@ export class LinkPages {
     const names = namesIn(below ?? '')
     if (link?.inbox && !names && request.body) return await send(plain(400, 'this file name is not allowed'))
     if (!link || !names) return await send(ended(isBrowser))
-    if (request.body && !link.inbox) return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
+    if (request.body && !link.inbox)
+      return await send(plain(405, 'this link does not accept uploads', { allow: 'GET, HEAD' }))
     // Status 307 makes the browser resend the body, such as a submitted password.
     if (below === undefined && isBrowser)
       return await send({

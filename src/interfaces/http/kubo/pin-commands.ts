@@ -61,7 +61,7 @@ export const pinCommands: Record<string, Command> = {
     options: 'verbose quiet|q',
     async *many({ deps, options, signal }) {
       const isVerbose = options.flag('verbose')
-      for await (const { cid, held, why = 'no complete copy is verified' } of deps.peer.pinList({ signal })) {
+      for await (const { cid, held, why = 'no complete copy is proven' } of deps.peer.pinList({ signal })) {
         if (held === 0) yield { Cid: cid, Ok: false, BadNodes: [{ Cid: cid, Err: why }] }
         else if (isVerbose) yield { Cid: cid, Ok: true }
       }

@@ -78,10 +78,7 @@ export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'server
   ]
   for (const [what, needed, free] of parts)
     if (needed > free)
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free`,
-      )
+      throw new NodeError('REQUEST_INVALID', `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free`)
 }
 
 export async function simulateSweep(options: SweepOptions): Promise<SweepResult> {

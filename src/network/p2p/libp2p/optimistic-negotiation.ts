@@ -43,7 +43,9 @@ export class ExpectedReply {
 
   #mismatch(): NetError {
     const speaks = startsAlike(this.#seen.subarray(), this.#expected.subarray(0, header.byteLength))
-    const why = speaks ? 'could not negotiate: the remote peer does not support the expected protocol' : 'the remote side does not use the libp2p protocol'
+    const why = speaks
+      ? 'could not negotiate: the remote peer does not support the expected protocol'
+      : 'the remote side does not use the libp2p protocol'
     return new NetError('PROTOCOL_UNSUPPORTED', why)
   }
 }

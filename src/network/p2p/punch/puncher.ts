@@ -231,7 +231,7 @@ export class Puncher {
       const localPort = this.#tcp.portOf(connection)
       if (connection.direct && address && localPort !== undefined && tcpEndpoint(address)) return { address, localPort }
     }
-    throw new NetError('DIAL_FAILED', 'the relay has not reported this peer\'s public address')
+    throw new NetError('DIAL_FAILED', "the relay has not reported this peer's public address")
   }
 
   async #dialDirectly(peer: PeerId, signal: AbortSignal): Promise<boolean> {

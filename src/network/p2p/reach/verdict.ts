@@ -129,7 +129,8 @@ function whyUndialable({ listens, results, mapped }: ReachFacts): string {
 }
 
 function portAdvice({ listens, port }: ReachFacts): string {
-  if (!listens) return "To accept direct connections, this peer needs an address to listen on ('potluck start --listen')"
+  if (!listens)
+    return "To accept direct connections, this peer needs an address to listen on ('potluck start --listen')"
   return `To allow direct connections, switch UPnP on in the router, or forward TCP port ${port ?? 4101} to this machine`
 }
 

@@ -173,7 +173,8 @@ export class Reservations extends WakeableWorker {
       const reply = await withDeadline(clock, networkTimes.circuitMs, `asking the relay ${relay}`, request, options)
       const reservation = acceptReservation(reply, { relay, connection, clock })
       // The connection may have closed while the answer was being read.
-      if (connection.status !== 'open') throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
+      if (connection.status !== 'open')
+        throw new NetError('CIRCUIT_FAILED', 'the relay disconnected', { retryable: true })
       const before = reservations.get(relay)
       reservations.set(relay, reservation)
       this.#refusals.delete(relay)

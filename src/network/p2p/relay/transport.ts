@@ -117,7 +117,10 @@ export class CircuitTransport implements Transport {
       await hop.write({ type: hopTypes.connect, peer: libp2pPeerId(peer).toMultihash().bytes }, options)
       const { status, limits: most } = await hop.read(options)
       if (status !== circuitStatus.ok)
-        throw new NetError('CIRCUIT_FAILED', `the relay ${connection.remotePeer} did not forward the connection: ${statusName(status)}`)
+        throw new NetError(
+          'CIRCUIT_FAILED',
+          `the relay ${connection.remotePeer} did not forward the connection: ${statusName(status)}`,
+        )
       const { upgrader } = this.#components
       const circuit = circuitConnection(hop.take(), { remote: address, clock: this.#clock, most })
       return await upgrader.upgradeOutbound(

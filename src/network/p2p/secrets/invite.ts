@@ -135,7 +135,9 @@ export function decodeInvite(message: string): Invite | Ticket {
     return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
   })
   if (!first)
-    throw invalid("this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints one")
+    throw invalid(
+      "this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints one",
+    )
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
   return first
 }

@@ -250,7 +250,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       const { membership, signer, network } = this.#deps
       const rotation = openRotation(signer, signed)
       const held = this.#held()
-      if (!held || held.current.kind === 'hub') throw refused('this peer is not a member, so it does not accept cluster secrets')
+      if (!held || held.current.kind === 'hub')
+        throw refused('this peer is not a member, so it does not accept cluster secrets')
       if (!outranks(rankOf(rotation), ownRank(held))) return
       if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
         throw refused('this secret is too many generations ahead')

@@ -96,7 +96,10 @@ export function inviteLine(
 ): string {
   const { current, generation } = secrets
   if (current.kind !== 'member' && !hub)
-    throw new NetError('NOT_A_MEMBER', "a hub cannot create invites because it has no cluster secret; run 'potluck invite' on a member")
+    throw new NetError(
+      'NOT_A_MEMBER',
+      "a hub cannot create invites because it has no cluster secret; run 'potluck invite' on a member",
+    )
   const bytes = hub ? keysOf(current).networkKey : current.bytes
   return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })
 }

@@ -46,7 +46,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   failing: ({ folder, why }) => `in the folder ${folder} ${why}`,
   onlyStorage: ({ folder }) => `the folder ${folder} is ${alone}`,
   sparse: ({ folder, copies: { copies, hasDirectory } }) =>
-    `the folder ${folder} has ${copies === 0 ? 'no verified copy' : 'only one verified copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because editing a file here overwrites its only local copy'}`,
+    `the folder ${folder} has ${copies === 0 ? 'no proven copy' : 'only one proven copy'}${hasDirectory === false ? '' : ': the files on this machine do not count, because editing a file here overwrites its only local copy'}`,
   onlyMachine: ({ folder }, context) =>
     `${context.findings.length > 0 ? allFolders(context.facts) : `the folder ${folder} is`} ${alone}${othersAlone(context)}`,
   uncounted: ({ folder }, { facts }) =>
@@ -75,7 +75,9 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     `${counted(lost.files, 'file')} in ${folder} can be read when ${lost.away.join(' or ')} is online again`,
   offSite: ({ lack }, { findings }) => {
     const more = findings.reduce((sum, one) => sum + ('lack' in one && one.lack !== lack ? one.lack.count : 0), 0)
-    return more === 0 ? lack.message : `${lack.message}; ${more} more ${more === 1 ? 'has' : 'have'} no off-site copy either`
+    return more === 0
+      ? lack.message
+      : `${lack.message}; ${more} more ${more === 1 ? 'has' : 'have'} no off-site copy either`
   },
   hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
   doubt: ({ doubt }) => doubts[doubt],
@@ -98,7 +100,8 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   revoked: ({ folder }) => `changes to ${folder} stay on this disk, since this machine has lost its access`,
   versions: ({ folder }) => `some earlier versions in ${folder} cannot be read`,
   paused: ({ folder }) => `${folder} is paused here`,
-  held: ({ folder }) => `held files in ${folder} are not synchronized until you run 'potluck folder accept' or 'potluck folder revert'`,
+  held: ({ folder }) =>
+    `held files in ${folder} are not synchronized until you run 'potluck folder accept' or 'potluck folder revert'`,
   unshareable: ({ folder }) => `some files in ${folder} cannot be shared`,
   localChanges: ({ folder }) => `local changes in ${folder} have no copies`,
   stranded: ({ folder }) => `incomplete or unshared files in a mount of ${folder} have no copies`,

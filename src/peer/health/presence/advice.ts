@@ -34,7 +34,12 @@ export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'
 export function presenceCheck(presence: Presence | '', facts: PresenceFacts & { isIgnored: boolean }): CheckResult {
   const check = 'presence'
   if (presence === '') return { check, ok: true, message: `presence is not set: ${adviceOn(suggestPresence(facts))}` }
-  if (!facts.isIgnored) return { check, ok: true, message: `this machine is marked as ${presence === 'always' ? 'always on' : 'often off'}` }
+  if (!facts.isIgnored)
+    return {
+      check,
+      ok: true,
+      message: `this machine is marked as ${presence === 'always' ? 'always on' : 'often off'}`,
+    }
   return {
     check,
     ok: false,

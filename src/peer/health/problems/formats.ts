@@ -71,7 +71,8 @@ const state = row('monitor', {
 })
 export type MonitorState = TypeOf<typeof state>
 
-export const refuseStored = (what: string): Error => new NodeError('HOME_INVALID', `the stored alerts in the home directory have ${what}`)
+export const refuseStored = (what: string): Error =>
+  new NodeError('HOME_INVALID', `the stored alerts in the home directory have ${what}`)
 
 export const monitorStates = message(state, { refuse: refuseStored })
 

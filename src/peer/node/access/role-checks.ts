@@ -98,7 +98,9 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
         if (!pin || !isOnlyHolder(pin, peer, readers)) continue
         const proven = await pins.provenHolders(entry.key, options)
         if (proven.some((holder) => readers.has(holder))) continue
-        throw refused(`${peer} is the only holder of ${describe(pin)}: no other online machine has a verified copy; ${advice}`)
+        throw refused(
+          `${peer} is the only holder of ${describe(pin)}: no other online machine has a verified copy; ${advice}`,
+        )
       }
       after = page.next
     }

@@ -149,7 +149,7 @@ async function recover(
   const { needFolders, needOnline, environment, clock } = deps
   const key = parseRecoveryKey(String(given.key))
   if (!given.from)
-    throw new NodeError('REQUEST_INVALID', "give --from with the address of a machine that stores the folder")
+    throw new NodeError('REQUEST_INVALID', 'give --from with the address of a machine that stores the folder')
   const [address, path] = [typedAddress(String(given.from)), await deps.placeOf(given.path)]
   await needOnline().components.pins.pool.upgrades.requireRoles('a private folder', options)
   const visitor = environment.visitor(deps, seedOf(key))

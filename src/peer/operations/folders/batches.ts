@@ -54,7 +54,8 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
           const own = from.at(-1)!
           const { above, contents } = await targets.directory(target)
           const wanted = [...above, own].join('/')
-          if (wanted === from.join('/')) throw new FilesError('OPTION_CONFLICT', `'${wanted}' is already in that directory`)
+          if (wanted === from.join('/'))
+            throw new FilesError('OPTION_CONFLICT', `'${wanted}' is already in that directory`)
           const taken = contents.find(own)
           if (taken && !keepBoth) throw existsAlready([...above, taken.name])
           const free = taken ? numberedName(own, contents) : own

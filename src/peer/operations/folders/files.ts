@@ -188,7 +188,10 @@ export function writable(folder: OpenFolder): OpenFolder {
   const { name, mode } = folder.options
   if (mode === 'both') return folder
   const why = mode === 'send' ? 'send-only' : 'receive-only'
-  throw new NodeError('REQUEST_INVALID', `the folder '${name}' is ${why} on this machine; make the change on another machine`)
+  throw new NodeError(
+    'REQUEST_INVALID',
+    `the folder '${name}' is ${why} on this machine; make the change on another machine`,
+  )
 }
 
 /** Splits a path into names, and drops empty ones and `.`: `./a//b/` gives `['a', 'b']`. */

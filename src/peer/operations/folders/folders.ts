@@ -100,7 +100,10 @@ function openings(deps: Deps): Pick<PeerFolders, 'create' | 'share' | 'open' | '
         requireFlag('lean', lean)
         const real = await environment.realPath(path)
         if (!(await environment.isDirectory(real)))
-          throw new FilesError('NOT_DIRECTORY', `'${path}' is not a directory; move it into a directory, and share that directory`)
+          throw new FilesError(
+            'NOT_DIRECTORY',
+            `'${path}' is not a directory; move it into a directory, and share that directory`,
+          )
         await requireOutside(deps, real)
         const request = { name: folderName(name), path: real, keepMs: validKeepMs(keepMs), mode, lean }
         const hasEntries = await environment.hasEntries?.(real)
@@ -342,7 +345,8 @@ async function fullStatusOf(
     ...access,
     ...lockedOf(deps.needOnline().components, folder.ids),
     ...(converting && { converting }),
-    ...(converting && folder.isKnown === false && { why: 'changes are shared again once this machine has made the folder private' }),
+    ...(converting &&
+      folder.isKnown === false && { why: 'changes are shared again once this machine has made the folder private' }),
   }
   return folderWithMounts(info, mounts)
 }

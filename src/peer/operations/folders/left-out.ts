@@ -32,7 +32,10 @@ export async function countWritten(
       written.files++
       written.size += item.sizeBytes
     } else if (++leftOut.files <= fileLimits.folderRestoredListed)
-      leftOut.listed.push({ path, why: lost?.has(path) ? 'part of its content could not be fetched from the machines that store the folder' : why })
+      leftOut.listed.push({
+        path,
+        why: lost?.has(path) ? 'part of its content could not be fetched from the machines that store the folder' : why,
+      })
   }
   return { ...written, ...(leftOut.files > 0 && { leftOut }) }
 }

@@ -40,7 +40,10 @@ export function requireConversionOptions(
 ): void {
   for (const flag of ['private', 'yes', 'dryRun'] as const) requireFlag(flag, options[flag])
   if (options.private === false)
-    throw new NodeError('REQUEST_INVALID', 'a private folder cannot be changed to a non-private folder; share a copy under another name')
+    throw new NodeError(
+      'REQUEST_INVALID',
+      'a private folder cannot be changed to a non-private folder; share a copy under another name',
+    )
   if (options.dryRun && !(options.private && isAlone))
     throw new NodeError('REQUEST_INVALID', 'dryRun can only be used with private, and with no other setting')
 }
@@ -94,7 +97,10 @@ async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, o
     const obstacle = await conversions.move(id, options.signal)
     if (!obstacle) break
     if (obstacle.waitingFor === 'access')
-      throw new FoldersError('FOLDER_PAUSED', 'another admin has made the folder private, and has not granted this machine access')
+      throw new FoldersError(
+        'FOLDER_PAUSED',
+        'another admin has made the folder private, and has not granted this machine access',
+      )
     await sleep(clock, times.folderBusyMs, options.signal)
   }
   if (conversions.successorOf(id) === undefined)

@@ -84,7 +84,8 @@ export async function restoreInPlace(
   await untilWritten(folder)
   const { why: paused, failure } = folder.disk.status()
   const why = paused ?? failure
-  if (why !== undefined) return { ...restored, note: `the restored files cannot be written to this machine's disk yet: ${why}` }
+  if (why !== undefined)
+    return { ...restored, note: `the restored files cannot be written to this machine's disk yet: ${why}` }
   const { leftOut } = await countWritten(folder, { clock, since, signal })
   return { ...restored, ...(leftOut && { leftOut, files: Math.max(0, restored.files - leftOut.files) }) }
 }

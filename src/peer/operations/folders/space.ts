@@ -38,7 +38,10 @@ export function requireBudget(historyMax: unknown): void {
   if (historyMax === undefined || historyMax === 0) return
   // A forgotten unit must not delete the whole history.
   if (Number.isSafeInteger(historyMax) && Number(historyMax) >= budgetLeastBytes) return
-  throw new NodeError('REQUEST_INVALID', 'the budget for versions must be at least 1 MB, such as 20GB, or 0 for no limit')
+  throw new NodeError(
+    'REQUEST_INVALID',
+    'the budget for versions must be at least 1 MB, such as 20GB, or 0 for no limit',
+  )
 }
 
 function isWaiting({ headroom, options, disk }: OpenFolder): boolean {
@@ -55,7 +58,9 @@ function troubleOf(
   const full = "the disk of this machine's store is full"
   if (!facts.isHistory || !first)
     return {
-      what: facts.isLean ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store)` : `${full}, so the folder ${name} is waiting for space`,
+      what: facts.isLean
+        ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store)`
+        : `${full}, so the folder ${name} is waiting for space`,
       mend: facts.isLean
         ? 'free space on that disk; the folder then stores its copy again by itself'
         : `free space on that disk, add another with 'potluck disk add PATH', or store no second copy of the files with 'potluck folder set ${word} --lean'`,
@@ -63,8 +68,8 @@ function troubleOf(
   const history = `${formatSize(facts.size)} of earlier versions, most of them of ${JSON.stringify(first.path)}`
   return {
     what: facts.isLean
-      ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store) until there is room: it has ${history}, which are left to other machines with verified copies`
-      : `${full}, and the folder ${name} is waiting for space: no other online machine has a verified copy of its ${history}`,
+      ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store) until there is room: it has ${history}, which are left to other machines with proven copies`
+      : `${full}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
     mend: `free space on that disk${facts.isLean ? '' : ', start or add a machine with room'}, or delete versions on all machines with 'potluck folder set ${word} --history-max SIZE' or 'potluck folder purge ${word} ${shellWord(first.path)}'`,
   }
 }

@@ -148,7 +148,8 @@ async function* chunksOf(content: AsyncIterable<Uint8Array>, sizeBytes: number):
   let chunk = Buffer.allocUnsafe(Math.min(chunkBytes, left))
   let used = 0
   for await (const piece of content) {
-    if (used + piece.byteLength > left) throw new NodeError('REQUEST_INVALID', 'the content is longer than its declared size')
+    if (used + piece.byteLength > left)
+      throw new NodeError('REQUEST_INVALID', 'the content is longer than its declared size')
     for (let at = 0; at < piece.byteLength; ) {
       const part = piece.subarray(at, at + chunk.byteLength - used)
       chunk.set(part, used)

@@ -82,7 +82,7 @@ function happeningOf(entry: CopyLogEntry, count: number, { self, nameOf, subject
   return {
     at: new Date(atMs).toISOString(),
     ...subject,
-    text: provers.length > 0 ? `${sentence}; copies were verified on ${provers.map(nameOf).join(', ')}` : sentence,
+    text: provers.length > 0 ? `${sentence}; copies were proven on ${provers.map(nameOf).join(', ')}` : sentence,
     ...(peerId && { peerId, machine: nameOf(peerId) }),
     copy: { change: entry.holder === undefined ? 'released' : entry.event, reason, provers: [...provers] },
   }

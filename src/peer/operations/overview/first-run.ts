@@ -23,7 +23,8 @@ export class FirstRun {
 
   /** Throws REQUEST_INVALID. */
   async set(step: SetupStep): Promise<void> {
-    if (!setupSteps.includes(step)) throw new NodeError('REQUEST_INVALID', `step must be one of: ${setupSteps.join(', ')}`)
+    if (!setupSteps.includes(step))
+      throw new NodeError('REQUEST_INVALID', `step must be one of: ${setupSteps.join(', ')}`)
     await this.#table.write([{ put: row, value: Buffer.from(step) }])
   }
 

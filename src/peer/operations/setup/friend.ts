@@ -35,7 +35,8 @@ export async function checkFriend(
   { friend, rendezvous, hub, role = 'storage', zone, folders }: InviteOptions,
 ): Promise<string> {
   requireMayGrant({ friend, folders })
-  if (friend === undefined) throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' can only be used with 'friend'")
+  if (friend === undefined)
+    throw new NodeError('REQUEST_INVALID', "'convert' and 'rendezvous' can only be used with 'friend'")
   if (hub || role !== 'storage' || zone !== undefined)
     throw new NodeError(
       'REQUEST_INVALID',
@@ -44,10 +45,7 @@ export async function checkFriend(
   if (rendezvous !== undefined) parseSetting('rendezvous', rendezvous, 'invite')
   const place = parseSetting('zone', friend, "the friend's name") as string
   if ([defaultZone, String((await peer.config('zone')).zone).toLowerCase()].includes(place.toLowerCase()))
-    throw new NodeError(
-      'REQUEST_INVALID',
-      `copies in zone '${place}' would not count as off-site; choose another name`,
-    )
+    throw new NodeError('REQUEST_INVALID', `copies in zone '${place}' would not count as off-site; choose another name`)
   return place
 }
 

@@ -6,7 +6,7 @@ import { formatSize } from '../../../core/units.ts'
 const filesOf = ({ files = 0 }: WaitReason): string => (files === 1 ? '1 file' : `${files} files`)
 const peersOf = ({ peers = [] }: WaitReason): string => peers.join(', ')
 const copiesOf = ({ copies, wanted }: WaitReason): string =>
-  wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies verified`
+  wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies proven`
 
 const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   joining: () => 'this machine has not reached a member of its cluster yet',
