@@ -269,7 +269,7 @@ test('closing fails pending calls, aborts running handlers, and refuses new call
   await asked
   assert.ok(told)
   await peers.a[Symbol.asyncDispose]()
-  await assert.rejects(peers.a.call(peers.toB, bytes('x')), { code: 'STREAM_BROKEN', message: /stops/ })
+  await assert.rejects(peers.a.call(peers.toB, bytes('x')), { code: 'STREAM_BROKEN', message: /is stopping/ })
 })
 
 const frames = fc.array(

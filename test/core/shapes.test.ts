@@ -43,7 +43,7 @@ test('a long sentence is truncated, and other invalid fields are refused by name
     [['constructor'], /an unknown request/],
     [{ kind: 'stop' }, /an unknown request/],
     [null, /an unknown request/],
-    [['tell', new Uint8Array(300), 1], /too much/],
+    [['tell', new Uint8Array(300), 1], /over the size limit/],
   ]
   for (const [value, why] of wrong) assert.throws(() => requests.decode(encode(value)), why)
   assert.throws(() => requests.decode(new Uint8Array([0xff])), /no DAG-CBOR/)

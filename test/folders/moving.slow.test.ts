@@ -95,7 +95,10 @@ test('a directory that contains the folder is refused as its new path', async ()
   anna.write('parent/inner/a', 'a')
   anna.write('parent/private', 'not for others')
   await anna.peer.folders.share(anna.at('parent/inner'))
-  await assert.rejects(anna.peer.folders.set('inner', { path: anna.at('parent') }), /all else in it would be shared/)
+  await assert.rejects(
+    anna.peer.folders.set('inner', { path: anna.at('parent') }),
+    /everything else in it would be shared/,
+  )
   await anna.peer.wait({ folder: 'inner' })
   anna.write('disk/taxes', 'not for others')
   renameSync(anna.at('parent/inner'), anna.at('disk/inner'))

@@ -14,9 +14,9 @@ test('purging and making private say what a lock keeps', async () => {
   await nas.ask('snapshot', 'kept', { lockMs: nas.nowMs() + dayMs })
   await nas.ask('delete', 'photo')
   assert.deepEqual((await nas.ask('purge', 'photo')).lockedSnapshots, ['kept'])
-  await assert.rejects(confirm(), /until its locks end.*--yes/s)
+  await assert.rejects(confirm(), /until its locks expire.*--yes/s)
   const said = []
   const { conversion } = await nas.ask('set', { private: true })
   sayConverted({ say: (line) => said.push(line) }, name, conversion, { isListed: false })
-  assert.match(said[1], /until its locks end/)
+  assert.match(said[1], /until its locks expire/)
 })

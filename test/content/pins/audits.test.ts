@@ -81,7 +81,7 @@ test('a copy that nobody can check counts for half a day and no longer', async (
   await world.rest(13 * hourMs)
   const status = await world.status(dag)
   assert.equal(status?.held, 0)
-  assert.match(status?.why ?? '', /has not proven it/)
+  assert.match(status?.why ?? '', /has not been proven recently/)
 })
 
 test('a coordinator that wakes from a long sleep replaces nobody', async () => {

@@ -122,7 +122,7 @@ test('a claimed but unproven copy does not count', () => {
     unproven: [ben],
   }
   assert.deepEqual(states(scene), ['anna held', 'ben failing'])
-  assert.equal(why(scene), 'ben: it says that it holds everything, but has not proven it recently')
+  assert.equal(why(scene), 'ben: the machine reports a complete copy, but the copy has not been proven recently')
 })
 
 test('a sleeping holder keeps its copy, and the report says how long it is waited for', () => {
@@ -134,13 +134,13 @@ test('a sleeping holder keeps its copy, and the report says how long it is waite
   const text = why(scene(90_000))!
   assert.equal(
     text,
-    'ben is away; another gets a copy if it stays away; 2 machines have it, counting those that are away',
+    'ben is offline; if it stays offline, another machine gets a copy; 2 machines have it, counting those that are offline',
   )
   assert.equal(counted(scene(90_000)), 'away 2')
   assert.equal(counted({ ...scene(90_000), proven: [anna] }), 'away 1', 'being named is no proof')
   const away = (leftMs: number | undefined) => reported(scene(leftMs))?.holders[1]?.why
-  assert.equal(away(90_000), 'it does not answer; it is replaced if it stays away for 2 min more')
-  assert.equal(away(0), 'it has been away for too long, and is being replaced')
+  assert.equal(away(90_000), 'it does not answer; its copy will be replaced if it stays offline for 2 min more')
+  assert.equal(away(0), 'the machine has been offline for too long, so its copy is being replaced')
   assert.equal(away(undefined), 'it does not answer')
   const three = { ...scene(90_000), copies: 3, named: [anna, ben, cara] }
   const two = counted({
@@ -202,7 +202,7 @@ test('when there are no more members, that is the reason', () => {
     [ben, 'held'],
   ]
   const two: Scene = { copies: 3, named: [anna, ben], answers, possible: 2 }
-  assert.equal(why(two), '3 copies are wanted, and 2 members can hold it; others follow when more join')
+  assert.equal(why(two), '3 copies are wanted, and 2 members can hold it; more copies are made when more machines join')
   assert.equal(counted(two), 'members 2')
   assert.equal(counted({ named: [anna], answers: [[anna, 'held']], possible: 1 }), 'members 1')
 })
@@ -216,7 +216,10 @@ test('a lack of space on one or all members is reported with a remedy', () => {
     ],
   }
   assert.match(why(scene)!, /^1 member has no room for it; .*capacity is reached or a disk is full or missing/)
-  assert.match(why({ ...scene, largestRoom: 50 })!, /^it has 100 B, and no member offers more than 50 B; upgrade/)
+  assert.match(
+    why({ ...scene, largestRoom: 50 })!,
+    /^the content needs 100 B, and no member offers more than 50 B; upgrade/,
+  )
   for (const one of [scene, { ...scene, largestRoom: 50 }]) assert.equal(counted(one), 'room 1')
 })
 
@@ -227,7 +230,10 @@ test('a coordinator without a majority gives that as the first reason', () => {
     away: new Map([[ben, leftMs]]),
     seesMajority: false,
   })
-  assert.equal(why(scene(0)), 'only 2 of 5 machines are here, and others get copies only while more than half are')
+  assert.equal(
+    why(scene(0)),
+    'only 2 of 5 machines are online, and new copies are made only while more than half are online',
+  )
   assert.equal(counted(scene(0)), 'away 1')
   assert.equal(counted(scene(90_000)), 'away 2')
 })

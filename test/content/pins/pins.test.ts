@@ -78,7 +78,7 @@ test('a member that is away for a night is waited for; one that stays away is re
   assert.equal(status?.held, 2)
   assert.match(
     status?.why ?? '',
-    / is away; another gets a copy if it stays away; 3 machines have it, counting those that are away/,
+    / is offline; if it stays offline, another machine gets a copy; 3 machines have it, counting those that are offline/,
   )
   await world.rest(2 * hourMs)
   const now = world.named(dag)
@@ -122,7 +122,7 @@ test('a coordinator that is cut off from the majority adds no holders', async ()
   await world.rest(24 * hourMs)
   assert.deepEqual(world.named(dag), holders)
   assert.equal(world.records.writes, writes)
-  assert.match((await world.status(dag))?.why ?? '', /only 2 of 5 machines are here/)
+  assert.match((await world.status(dag))?.why ?? '', /only 2 of 5 machines are online/)
 })
 
 test('a member that leaves hands off first, and is empty then', async () => {
@@ -756,7 +756,7 @@ test('nobody holds more of a content than its pin says; pinned again with its tr
   await world.rest()
   const status = await world.status(dag)
   assert.equal(status?.held, 0)
-  assert.match(status?.why ?? '', /larger than the 4.9 KiB that its pin says/)
+  assert.match(status?.why ?? '', /larger than the 4.9 KiB recorded in its pin/)
   const { heldBytes, reservedBytes } = world.peer('B').pins.summary()
   assert.ok(heldBytes + reservedBytes < 10_000, `${heldBytes} and ${reservedBytes} bytes are taken`)
   await world.pin('A', dag, { copies: 1 })
@@ -943,7 +943,7 @@ test('a member that missed requests just before and after an absence gets new pi
   world.away('B')
   await world.rest(5 * 60_000)
   for (const dag of before!)
-    assert.match((await world.status(dag, 'A'))?.why ?? '', /of the 3 members that can hold it only 2 answer now/)
+    assert.match((await world.status(dag, 'A'))?.why ?? '', /only 2 of the 3 machines that can hold a copy are online/)
   world.set('B', { liveness: 'alive', incarnation: 2 })
   await world.rest(5_000)
   network.machine.refuses = false

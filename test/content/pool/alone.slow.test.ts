@@ -25,5 +25,5 @@ test('a member that restarts alone knows its folders, its own copy and the names
   await eventually('its own copy counts', async () => (await status()).held === 1)
   assert.deepEqual((await status()).holders, [anna.id])
   for (const name of names) assert.notEqual((await anna.folder(name)).state, 'paused')
-  assert.doesNotMatch((await anna.peer.status()).safety.message, /an edit destroys/)
+  assert.doesNotMatch((await anna.peer.status()).safety.message, /the files on this machine do not count/)
 })

@@ -28,7 +28,7 @@ test('a machine with the folder open gets back an earlier version whose blocks i
   await sees(ben, 1)
   await says(ben, /safe on 2 machines/)
   ben.write('photos/new.txt', 'new')
-  await says(ben, /what is new in photos is on this machine alone/)
+  await says(ben, /new content in photos is on this machine alone/)
 })
 
 test('a lean folder larger than every member is spread, and its own files never count as a copy', async () => {

@@ -131,6 +131,9 @@ test("'wait' outlasts groups whose coordinators were silent for a moment", async
   const asked = silence.mock.callCount()
   assert.ok(await cluster.time.run(40_000, () => silence.mock.callCount() > asked))
   silence.mock.restore()
-  assert.match((await call(program.pins.shortage({}))).reasons[0].why, /no connected machine has a record/)
+  assert.match(
+    (await call(program.pins.shortage({}))).reasons[0].why,
+    /no online machine reports where that data is stored/,
+  )
   await call(program.peer.wait())
 })

@@ -99,7 +99,10 @@ test('a refusal names the operation, and suggests only options not yet tried', a
       () => records.put('k', bytes('no'), { strict: true }),
       /^this write .*; start .*'potluck forget .* without --strict$/,
     ],
-    [() => records.put('k', bytes('no'), { w: 'all' }), /^this write .* ask for fewer with -w\. What was stored stays/],
+    [
+      () => records.put('k', bytes('no'), { w: 'all' }),
+      /^this write .* ask for fewer with -w\. The write was not undone/,
+    ],
     [() => records.get('k', { r: 'all' }), /^this read .* or ask for fewer with -r$/],
   ]
   for (const [refused, message] of refusals)

@@ -71,7 +71,10 @@ const cases: [what: string, damage: (path: string) => Promise<unknown>][] = [
 for (const [what, damage] of cases)
   test(`${what} is reported as damage, and can be recovered from`, () =>
     withDamage(damage, async (directory) => {
-      await assert.rejects(openStore(deps, { directory }), { code: 'CATALOG_DAMAGED', message: /move the folder away/ })
+      await assert.rejects(openStore(deps, { directory }), {
+        code: 'CATALOG_DAMAGED',
+        message: /move the 'catalog' directory away/,
+      })
       await rename(join(directory, 'catalog'), join(directory, 'catalog.damaged'))
       await using store = await openStore(deps, { directory })
       assert.deepEqual((await store.get(large.cid)).bytes, large.bytes)

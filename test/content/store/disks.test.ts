@@ -168,18 +168,18 @@ test('nested paths, disks of other homes and copies of the home are refused; a m
       const refusals = [
         [join(a, 'below'), /inside the disk/],
         [top, /contains the disk/],
-        [join(home, 'blocks'), /inside the home/],
+        [join(home, 'blocks'), /inside potluck's home directory/],
         [join(top, 'nowhere'), /not a directory/],
       ]
       for (const [path, message] of refusals) await assert.rejects(store.diskChanges.add(path), { message })
       await using other = await reopen(join(top, 'other'))
-      await assert.rejects(other.diskChanges.add(a), { message: /disk of another home/ })
+      await assert.rejects(other.diskChanges.add(a), { message: /disk of another potluck/ })
     }
     const copy = join(top, 'copy')
     await cp(home, copy, { recursive: true })
     {
       await using store = await reopen(copy)
-      assert.match((await statusOf(store, a)).why, /uses it/)
+      assert.match((await statusOf(store, a)).why, /uses the disk/)
     }
     await rm(home, { recursive: true })
     await rm(join(copy, 'catalog'), { recursive: true })

@@ -151,7 +151,10 @@ test('blocks on an absent disk do not count as lost', () =>
       await using store = await openStore(deps, { directory: home })
       await putAll(store, [block])
       await rename(disk, `${disk}.away`)
-      await assert.rejects(store.get(block.cid), { code: 'HOME_GONE', message: /another disk/ })
+      await assert.rejects(store.get(block.cid), {
+        code: 'HOME_GONE',
+        message: /no longer on the disk where potluck opened it/,
+      })
       assert.ok(store.has(block.cid))
     }
     await rename(`${disk}.away`, disk)

@@ -16,7 +16,7 @@ test('the command lists a key, needs --yes without a terminal, and says what the
   assert.match(refused.stderr, /CONFIRMATION_NEEDED.*backup.* stops working.*no terminal.*--yes/)
   const done = await first.run('folder', 'set', 'photos', '--private', '--yes')
   assert.deepEqual([done.code, done.lines[0].private], [0, true])
-  assert.match(done.stderr, /members have already seen its plaintext/)
+  assert.match(done.stderr, /members have already seen this folder unencrypted/)
   await first.end('SIGKILL')
 
   writeFileSync(program.path('photos/b.txt'), 'sun')

@@ -46,7 +46,7 @@ test('an older, altered or withheld head is noticed and ignored, also after a re
     held.set(key, offered)
     const [head] = await open(ben, table).heads(id)
     assert.equal(head.files, 2)
-    assert.match(head.trouble, /older state/)
+    assert.match(head.trouble, /outdated state/)
   }
   await writer.heads(id)
   assert.equal((await open(ben, table).heads(id))[0].trouble, undefined, 'its author has written it again')
