@@ -13,7 +13,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, DagOptions, Table } from '../../core/ports.ts'
 import type { Term } from './locks/notices.ts'
 import type { Parts } from './safety/tolerance.ts'
-import type { GroupState } from './safety/verdict.ts'
+import type { GroupState } from './verdict.ts'
 
 /** The groups of a folder that need not be open here. */
 export interface StoredSet extends Disposable {

@@ -29,11 +29,11 @@ import type { Pool } from './pool.ts'
 import type { Change, PinRecord, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
-import { type GroupState, holdersOf } from './safety/verdict.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
 import type { PassedTime } from './time/proven-time.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
+import { type GroupState, holdersOf } from './verdict.ts'
 
 /** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {

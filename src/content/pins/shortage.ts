@@ -16,7 +16,7 @@ import type { OnOneSite, Reason } from './messages.ts'
 import { joinOnOneSite } from './one-site.ts'
 import { copiesOf, decodePinOf, isWanted } from './pin.ts'
 import type { Shortage } from './ports.ts'
-import { hasPossibleCopies, untrackedText } from './safety/verdict.ts'
+import { hasPossibleCopies, untrackedText } from './verdict.ts'
 
 type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
 

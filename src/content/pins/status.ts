@@ -7,7 +7,7 @@ import { timeOf } from '../../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
 import { copiesOf, endOf, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
-import { holdersOf, isMoving, toleratedBy } from './safety/verdict.ts'
+import { holdersOf, isMoving, toleratedBy } from './verdict.ts'
 
 /** `report` is undefined if no coordinator has answered. */
 export function infoOf(

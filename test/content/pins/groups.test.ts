@@ -18,7 +18,7 @@ import {
 } from '../../../src/content/pins/groups/manifest.ts'
 import { groupBytesOf, initialPlaces, walkOfGroup } from '../../../src/content/pins/groups/placement.ts'
 import { decodePinOf, encodePin, mergePins } from '../../../src/content/pins/pin.ts'
-import { isDown, summarize } from '../../../src/content/pins/safety/verdict.ts'
+import { isDown, summarize } from '../../../src/content/pins/verdict.ts'
 import { viewOf } from '../../../src/content/placement/ring.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { BlockIndex } from '../../../src/core/block-index.ts'

@@ -33,7 +33,7 @@ import {
   summarize,
   withoutCopies,
   withRecentCopies,
-} from '../safety/verdict.ts'
+} from '../verdict.ts'
 import { Grouping } from './grouping.ts'
 import { groupLimits } from './limits.ts'
 import { plainEntries } from './live-index.ts'

@@ -30,7 +30,7 @@ import {
 } from '../pin.ts'
 import { holdersProve } from '../proof.ts'
 import { byHolders } from '../safety/deletion.ts'
-import { type GroupState, holdersOf, isUntracked, proversOf } from '../safety/verdict.ts'
+import { type GroupState, holdersOf, isUntracked, proversOf } from '../verdict.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'
 import type { LocalGroups } from './local-groups.ts'

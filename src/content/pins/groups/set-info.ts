@@ -6,8 +6,8 @@ import type { Holdings } from '../holder/holdings.ts'
 import { copiesOf, type Pin } from '../pin.ts'
 import type { Presence } from '../presence.ts'
 import { zonesIn } from '../safety/tolerance.ts'
-import { type GroupState, holdersOf, placesOf, summarize } from '../safety/verdict.ts'
 import { infoOf } from '../status.ts'
+import { type GroupState, holdersOf, placesOf, summarize } from '../verdict.ts'
 
 export function infoOfSet(
   deps: { membership: Membership; presence: Presence; holdings: Pick<Holdings, 'get'> },

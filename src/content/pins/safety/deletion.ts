@@ -3,8 +3,8 @@
 // absence.
 import type { PeerId } from '../../../core/peer.ts'
 import { copiesOf } from '../pin.ts'
+import { type GroupState, holdersOf } from '../verdict.ts'
 import { spreadOf } from './tolerance.ts'
-import { type GroupState, holdersOf } from './verdict.ts'
 
 /** The evidence for one deletion. */
 export interface Justification {

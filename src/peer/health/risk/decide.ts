@@ -1,16 +1,9 @@
 // Builds the risk report's findings about records and rights, and derives the verdict from all findings. Pure.
-// src/content/pins/safety/exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
+// src/peer/health/risk/exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
 import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
-import {
-  distinct,
-  type Exposure,
-  type Level,
-  levels,
-  proven,
-  type Scenario,
-} from '../../../content/pins/safety/exposure.ts'
 import type { RecordCopy } from '../../../content/records/types.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { distinct, type Exposure, type Level, levels, proven, type Scenario } from './exposure.ts'
 import { riskLimits } from './limits.ts'
 
 /** Whether a current copy of a record survives. `copies` lists the members that have just sent the record. */

@@ -3,11 +3,11 @@
 import type { Abortable } from '../../../base/abort.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
-import { type Exposure, exposureOfCopies, levels, type Scenario } from '../../../content/pins/safety/exposure.ts'
-import type { GroupState } from '../../../content/pins/safety/verdict.ts'
+import type { GroupState } from '../../../content/pins/verdict.ts'
 import type { Records } from '../../../content/records/records.ts'
 import type { Found, RecordCopy } from '../../../content/records/types.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { type Exposure, exposureOfCopies, levels, type Scenario } from './exposure.ts'
 
 export interface Check extends Scenario {
   self: PeerId

@@ -7,15 +7,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import {
-  distinct,
-  type Exposure,
-  type Level,
-  levelOfWrite,
-  levels,
-  worstOf,
-} from '../../../content/pins/safety/exposure.ts'
-import type { GroupState } from '../../../content/pins/safety/verdict.ts'
+import type { GroupState } from '../../../content/pins/verdict.ts'
 import { codecs, impliedBytes } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
@@ -23,6 +15,7 @@ import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { Remainder } from '../../operations/barrier.ts'
 import { findingOf, RiskTally } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
+import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from './exposure.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock

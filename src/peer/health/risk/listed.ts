@@ -1,10 +1,10 @@
 // Merges the findings that `status` shows (`listed`) into the risk report's own per-file results (`detailed`), so that
 // the report does not miss a risk that `status` knows. Findings that the results already cover are skipped. Pure.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
-import { distinct } from '../../../content/pins/safety/exposure.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Finding } from '../findings/causes.ts'
 import { risksOf } from '../findings/views.ts'
+import { distinct } from './exposure.ts'
 
 interface Loss {
   targets: ReadonlySet<PeerId>

@@ -3,7 +3,7 @@
 import type { PinInfo, Replication } from '../../../api/pins.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
-import { hasPossibleCopies } from '../../../content/pins/safety/verdict.ts'
+import { hasPossibleCopies } from '../../../content/pins/verdict.ts'
 import type { Membership } from '../../../core/ports.ts'
 import { patienceMs, waitLimits } from './limits.ts'
 

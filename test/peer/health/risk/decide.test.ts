@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
-import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../../../src/content/pins/safety/exposure.ts'
 import { conclude, exposureOfRecord, findingOf, RiskTally, untracked } from '../../../../src/peer/health/risk/decide.ts'
+import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../../../src/peer/health/risk/exposure.ts'
 import { riskLimits } from '../../../../src/peer/health/risk/limits.ts'
 
 const seeded = { seed: 1, numRuns: 3_000 }

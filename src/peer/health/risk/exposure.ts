@@ -1,8 +1,8 @@
 // Whether a group or pin survives the loss of given machines, and what is in the way. Pure.
 // Only a proof from another machine that answers makes something `proven`; missing evidence makes it `unknown`.
 import type { Obstacle } from '../../../api/risk.ts'
+import type { ReportedHolder } from '../../../content/pins/messages.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import type { ReportedHolder } from '../messages.ts'
 
 /** In rising order of danger. Content that the lost machines have no part of also counts as `proven`. */
 export const levels = { proven: 0, unknown: 1, loss: 2 } as const

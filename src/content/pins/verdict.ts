@@ -1,11 +1,11 @@
 // The verdict on a pin or folder, from the coordinators' reports on its parts. Pure. The least-replicated part decides,
 // and a part that nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions
 // from the same evidence.
-import type { PlaceInfo, Replication } from '../../../api/pins.ts'
-import type { PeerId } from '../../../core/peer.ts'
-import type { CoordinatorReport, ReportedHolder } from '../messages.ts'
-import { copiesOf, type GroupPin } from '../pin.ts'
-import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './tolerance.ts'
+import type { PlaceInfo, Replication } from '../../api/pins.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { CoordinatorReport, ReportedHolder } from './messages.ts'
+import { copiesOf, type GroupPin } from './pin.ts'
+import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './safety/tolerance.ts'
 
 export interface GroupState {
   key: string
