@@ -3,7 +3,7 @@
 
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
-import { causeOf } from '../content/pins/shortage.ts'
+import { causeOf } from '../content/pins/verdict.ts'
 import { limits } from '../core/limits.ts'
 import { counted, formatSize, formatTime } from '../core/units.ts'
 import { lostText } from '../peer/health/findings/sentences.ts'

@@ -32,3 +32,12 @@ function shared(version: 0 | 1, codec: number, { buffer, byteOffset }: Uint8Arra
   const whole = version === 0 ? multihash : new Uint8Array(buffer, byteOffset, prefixBytes + multihashBytes)
   return new CID(version, codec, digest, whole)
 }
+
+/** Undefined if the text is missing or is not a CID. */
+export function parseCid(text: string | undefined): CID | undefined {
+  try {
+    return text === undefined ? undefined : CID.parse(text)
+  } catch {
+    return undefined
+  }
+}

@@ -188,4 +188,6 @@ export const limits = {
   folderRulesBytesMax: MiB,
   /** A writer ID in a folder: the machine's name with a random suffix. */
   folderWriterCharactersMax: 64,
+  /** Pins up to this size cost more in requests and commits than in bytes, and are handled in batches. */
+  smallPinBytesMax: 64 * KiB,
 } as const

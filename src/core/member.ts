@@ -107,3 +107,19 @@ export function epochOf(members: readonly RingMember[]): string {
   const text = JSON.stringify([placementVersion, ...rows])
   return Buffer.from(sha256(new TextEncoder().encode(text)).subarray(0, 16)).toString('hex')
 }
+
+type Placed = Pick<RingMember, 'zone' | 'isStorage'>
+
+export const siteOfZone = (zone: string): string => zone.normalize('NFC').toLowerCase()
+
+/**
+ * A site is a zone that can be trusted to be a separate location: zone names that differ only in case or Unicode form
+ * are one site, and a storage machine belongs to no site until its zone is set.
+ */
+export function siteOf({ zone, isStorage }: Placed): string | undefined {
+  return isStorage && zone === defaultZone ? undefined : siteOfZone(zone)
+}
+
+export function sitesOf(members: readonly Placed[]): Set<string> {
+  return new Set(members.flatMap((member) => siteOf(member) ?? []))
+}

@@ -110,4 +110,6 @@ export const times = {
   apiAnswerMs: 30_000,
   /** A clean stop must end within this. */
   stopMs: 5_000,
+  /** The period of a legal hold, and the largest `lock.max`. */
+  lockForeverMs: 36_600 * 24 * 3_600_000,
 } as const

@@ -1,6 +1,7 @@
 // The errors of pin operations, for requests that cannot be fulfilled. A copy that is late is not an error; it appears
 // in the pin's status.
 import { CodedError } from '../../base/errors.ts'
+import type { PeerId } from '../../core/peer.ts'
 
 export type PinsErrorCode =
   | 'COPIES_INVALID'
@@ -13,3 +14,13 @@ export type PinsErrorCode =
   | 'UPGRADE_NEEDED'
 
 export class PinsError extends CodedError<PinsErrorCode> {}
+
+export function upgradeText(feature: string, pending: readonly PeerId[]): string {
+  const { what, mend } = upgradeTrouble(feature, pending)
+  return `${what}: ${mend}`
+}
+
+export function upgradeTrouble(feature: string, pending: readonly PeerId[]): { what: string; mend: string } {
+  const mend = `upgrade and start ${pending.length === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
+  return { what: `${feature} needs a newer potluck on ${pending.join(', ')}`, mend }
+}

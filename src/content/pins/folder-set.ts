@@ -11,7 +11,7 @@ import type { WakeableWorker } from '../../base/worker.ts'
 import type { Block } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, DagOptions, Table } from '../../core/ports.ts'
-import type { Term } from './locks/notices.ts'
+import type { Term } from './retention.ts'
 import type { Parts } from './safety/tolerance.ts'
 import type { GroupState } from './verdict.ts'
 

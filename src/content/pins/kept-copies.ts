@@ -8,10 +8,9 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
 import type { Context } from './context.ts'
-import { isGroupKey, setOfKey } from './group-keys.ts'
 import { readManifest } from './groups/manifest.ts'
 import { pinTimes } from './limits.ts'
-import { cidOfKey } from './pin.ts'
+import { cidOfKey, isGroupKey, setOfKey } from './pin.ts'
 
 interface KeptCopy {
   reason: 'pin' | 'lock' | 'custody'

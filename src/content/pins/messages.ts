@@ -111,8 +111,7 @@ export type Cause = TypeOf<typeof cause>
  * copies after a loss. `silence`: a member did not answer. `presence`: a member has not noticed yet that another is
  * offline.
  */
-const doubt = word('doubt', ['records', 'damage', 'silence', 'presence'])
-export type Doubt = TypeOf<typeof doubt>
+export const doubt = word('doubt', ['records', 'damage', 'silence', 'presence'])
 
 const coordinatorReport = row('status', {
   pin,
@@ -133,17 +132,14 @@ const coordinatorReport = row('status', {
 /** What a coordinator knows of a pin. */
 export type CoordinatorReport = TypeOf<typeof coordinatorReport>
 
-const orphan = row('orphan', {
+export const orphan = row('orphan', {
   id: key,
   cid: maybe(text('CID', limits.cidCharactersMax)),
   label: maybe(sentence('name', 256)),
   sizeBytes: size,
 })
-/** A pin or folder with copies that have no record. Only some groups of a large pin know its CID. */
-export type Orphan = TypeOf<typeof orphan>
 
-const ruled = row('ruling', { id: key, action: word('action', ['restore', 'release']) })
-export type Ruled = TypeOf<typeof ruled>
+export const ruled = row('ruling', { id: key, action: word('action', ['restore', 'release']) })
 
 const request = rows('request', 'kind', {
   /** Answered with progress. */
@@ -201,7 +197,7 @@ const reason = row('reason', {
 })
 export type Reason = TypeOf<typeof reason>
 
-const onOneSite = row('content', {
+export const onOneSite = row('content', {
   cause: word('cause', siteCauses),
   isFolder: flag,
   count: count('number'),
@@ -209,8 +205,6 @@ const onOneSite = row('content', {
   /** The folder's name, unless it is private. */
   name: maybe(sentence('name', 256)),
 })
-/** A folder or large pin, or a number of them, without proven copies at two sites. */
-export type OnOneSite = TypeOf<typeof onOneSite>
 
 const heldRevision = row('revision', { manifest: cid, subject: maybe(cid) })
 export type HeldRevision = TypeOf<typeof heldRevision>

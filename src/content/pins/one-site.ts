@@ -1,14 +1,13 @@
 // Which of the pins and folders that this peer coordinates have all their copies at one site. safety/sites.ts decides
 // it for each, and the member that asks adds up the answers (shortage.ts).
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { ReportDeps } from './coordinator/reports.ts'
 import type { TrackedPin } from './coordinator/tracked-pin.ts'
-import { isOfPin, setOfKey } from './group-keys.ts'
-import type { OnOneSite } from './messages.ts'
-import { copiesOf, isWanted, offloadersOf } from './pin.ts'
-import { type SiteEvidence, siteCauses, whyOnOneSite } from './safety/sites.ts'
+import { copiesOf, isOfPin, isWanted, offloadersOf, setOfKey } from './pin.ts'
+import type { OnOneSite } from './ports.ts'
+import { type SiteEvidence, whyOnOneSite } from './safety/sites.ts'
+import { joinOnOneSite } from './verdict.ts'
 
 type OneSiteDeps = Pick<ReportDeps, 'coordinator' | 'presence'> & { membership: Membership }
 
@@ -23,29 +22,6 @@ export function onOneSiteHere(deps: OneSiteDeps): OnOneSite[] {
     if (cause) found.push({ cause, isFolder, count: 1, set, name: isFolder ? pin.label?.name : undefined })
   }
   return joinOnOneSite(found)
-}
-
-/**
- * Merges entries. A set appears once, with its most urgent cause. Whole pins, and sets that do not fit into a message,
- * are counted instead of listed.
- */
-export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
-  const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)
-  const sets = new Map<string, OnOneSite>()
-  for (const one of all) {
-    const known = one.set === undefined ? undefined : sets.get(one.set)
-    if (one.set !== undefined && (!known || urgency(one) > urgency(known))) sets.set(one.set, one)
-  }
-  const ordered = [...sets.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a))
-  const listed = ordered.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
-  const rest = [...ordered, ...all.filter(({ set }) => set === undefined)]
-  const counted = Array.from(Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`).values(), (same) => ({
-    ...same[0]!,
-    count: same.reduce((sum, { count }) => sum + count, 0),
-    set: undefined,
-    name: undefined,
-  }))
-  return [...listed, ...counted]
 }
 
 function evidenceOf({ coordinator, presence, membership }: OneSiteDeps, tracked: TrackedPin): SiteEvidence {

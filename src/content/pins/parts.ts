@@ -8,6 +8,7 @@ import type { Worker } from '../../base/worker.ts'
 import type { Calls } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import { equalRights } from '../../core/rights.ts'
+import { times } from '../../core/times.ts'
 import { AuditWorker } from './audit.ts'
 import { ClusterTime } from './cluster-time.ts'
 import type { Context } from './context.ts'
@@ -16,17 +17,15 @@ import { reportToCoordinators } from './coordinator/reports.ts'
 import { Custody } from './custody/custody.ts'
 import { CustodyHistory } from './custody/history.ts'
 import { CustodySweeper } from './custody/sweeper.ts'
-import { groupPrefix } from './group-keys.ts'
 import { Groups } from './groups/groups.ts'
 import { LocalGroups } from './groups/local-groups.ts'
 import { PinSets } from './groups/pin-sets.ts'
 import { Holder } from './holder/holder.ts'
 import { Holdings } from './holder/holdings.ts'
 import { KeptCopies } from './kept-copies.ts'
-import { lockTimes } from './locks/limits.ts'
 import { Locks } from './locks/locks.ts'
 import { PinClient } from './peers.ts'
-import { hasRequest, pinPrefix } from './pin.ts'
+import { groupPrefix, hasRequest, pinPrefix } from './pin.ts'
 import { Pool } from './pool.ts'
 import type { PinsDeps, PinsSettings } from './ports.ts'
 import { Presence } from './presence.ts'
@@ -68,7 +67,7 @@ export async function openParts(
   const presence = new Presence(deps, options)
   const custody = await Custody.open({ rights, table, named, store, clock })
   const { lockTable = prefixed(table, 'locks/') } = deps
-  const lockMaxMs = options.lockMaxMs ?? lockTimes.foreverMs
+  const lockMaxMs = options.lockMaxMs ?? times.lockForeverMs
   const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
   const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
   const room = new HolderSpace(

@@ -17,16 +17,39 @@ import { restoreAsAdmin } from './custody/rescue.ts'
 import { PinsError } from './errors.ts'
 import { pinsWithLabel, previewAll } from './every-pin.ts'
 import type { Losses } from './folder-set.ts'
-import { groupPrefix, isOfPin, pinSetPrefix, setOfKey } from './group-keys.ts'
 import { lossesOf, probedLosses } from './groups/availability.ts'
 import { infoOfSet } from './groups/set-info.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
 import { pinTimes } from './limits.ts'
-import type { CoordinatorReport, Orphan, Ruled } from './messages.ts'
+import type { CoordinatorReport } from './messages.ts'
 import { openParts, type Parts } from './parts.ts'
-import { decodePinOf, hasRequest, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf, pinPrefix } from './pin.ts'
+import {
+  decodePinOf,
+  groupPrefix,
+  hasRequest,
+  isOfPin,
+  isTrash,
+  isWanted,
+  mergePins,
+  type Pin,
+  pinKey,
+  pinOf,
+  pinPrefix,
+  pinSetPrefix,
+  setOfKey,
+} from './pin.ts'
 import type { Pool } from './pool.ts'
-import type { Change, PinRecord, PinsDeps, PinsSettings, PinsSummary, Preview, Shortage } from './ports.ts'
+import type {
+  Change,
+  Orphan,
+  PinRecord,
+  PinsDeps,
+  PinsSettings,
+  PinsSummary,
+  Preview,
+  Ruled,
+  Shortage,
+} from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import { waitingAnywhere } from './shortage.ts'

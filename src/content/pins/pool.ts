@@ -1,4 +1,4 @@
-// The entry to the groups for code outside src/content/pins, which may import nothing from groups/.
+// The entrance to the groups for code outside src/content/pins.
 // folder-set.ts describes what a folder gets from here.
 
 import { CID } from 'multiformats/cid'
@@ -13,7 +13,6 @@ import { keyIdIn } from '../../core/sealed.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import type { CustodyHistory } from './custody/history.ts'
 import type { FolderHooks, FolderSet, ReplicatedFolder, StoredSet } from './folder-set.ts'
-import { isOfPin, prefixOfSet, setOfKey } from './group-keys.ts'
 import { FolderGroups } from './groups/folder-groups.ts'
 import type { Groups } from './groups/groups.ts'
 import { groupLimits } from './groups/limits.ts'
@@ -30,8 +29,8 @@ import type { KeptCopies } from './kept-copies.ts'
 import { announcedRow } from './locks/formats.ts'
 import type { Locks } from './locks/locks.ts'
 import { inForce } from './locks/notices.ts'
-import { type GroupPin, isTrash, isWanted, type Pin } from './pin.ts'
-import type { Sealing } from './sealing.ts'
+import { type GroupPin, isOfPin, isTrash, isWanted, type Pin, prefixOfSet, setOfKey } from './pin.ts'
+import type { Sealing } from './ports.ts'
 import { removed, restored } from './trash.ts'
 import type { Upgrades } from './upgrades.ts'
 

@@ -25,7 +25,8 @@ import type {
 } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
 import type { NamedRoots, RootsChange } from '../../core/roots.ts'
-import type { Cause, Doubt, OnOneSite } from './messages.ts'
+import type { TypeOf } from '../../core/shapes.ts'
+import type { Cause, doubt, onOneSite, orphan, ruled } from './messages.ts'
 
 /** A record as pins see it: its concurrent values, and their combined version (`context`). */
 export interface PinRecord {
@@ -76,6 +77,40 @@ export interface Roots {
   add(cid: CID, more?: RootsChange): Promise<void>
   /** False if it was not there. Durable when it resolves. */
   remove(cid: CID, more: RootsChange): Promise<boolean>
+}
+
+/** A block as a manifest lists it. */
+export interface Entry {
+  readonly cid: CID
+  readonly sizeBytes: number
+  /** For a sealed block: lets a reader derive the CID of its plaintext. */
+  readonly label?: Uint8Array
+}
+
+/**
+ * What the groups of a private folder need of its readers; src/folders/private implements it. A manifest lists sealed
+ * blocks, each with a label from which a reader can tell the plaintext that it stands for.
+ */
+export interface Sealing {
+  readonly index?: { repair(): Promise<boolean> }
+  /**
+   * Both stores serve the folder's plaintext blocks by their plaintext CIDs, and sealed blocks by their sealed CIDs.
+   */
+  readonly store: BlockStore & Losses & { readonly readable: BlockStore }
+  /**
+   * Encrypts blocks that are here, and returns their entries in the same order. Those that cannot be read are left out.
+   */
+  seal(entries: readonly Entry[], options: Abortable): Promise<Entry[]>
+  /** Entries for blocks that no machine has. */
+  placeholders(entries: readonly Entry[]): Promise<Entry[]>
+  /** Undefined while this machine lacks the key. */
+  plainOf(entry: Entry): CID | undefined
+  /** For each block, the sealed blocks that manifests list for it. */
+  namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]>
+  sealBytes(plain: Uint8Array): Promise<Uint8Array>
+  openBytes(sealed: Uint8Array): Uint8Array | undefined
+  /** See `StoredSet.stateOf`. */
+  stateOf(subject: CID, earlier: readonly CID[], options: Abortable): Promise<CID>
 }
 
 export type Measured = BlockReader & Pick<BlockStore, 'sizeOf'>
@@ -200,3 +235,13 @@ export interface PinsSummary {
   driven: number
   underReplicated: number
 }
+
+export type Doubt = TypeOf<typeof doubt>
+
+/** A folder or large pin, or a number of them, without proven copies at two sites. */
+export type OnOneSite = TypeOf<typeof onOneSite>
+
+/** A pin or folder with copies that have no record. Only some groups of a large pin know its CID. */
+export type Orphan = TypeOf<typeof orphan>
+
+export type Ruled = TypeOf<typeof ruled>

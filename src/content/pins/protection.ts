@@ -3,8 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
 import type { Copy, Custody } from './custody/custody.ts'
-import { isOfPin } from './group-keys.ts'
 import type { Locks } from './locks/locks.ts'
+import { isOfPin } from './pin.ts'
 
 export type GuardedCopy = Omit<Copy, 'root'> & { kind: Parameters<typeof protectionOf>[0] }
 

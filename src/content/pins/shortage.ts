@@ -10,13 +10,11 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
-import { isOfPin, setOfKey } from './group-keys.ts'
 import { pinLimits, pinTimes } from './limits.ts'
-import type { OnOneSite, Reason } from './messages.ts'
-import { joinOnOneSite } from './one-site.ts'
-import { copiesOf, decodePinOf, isWanted } from './pin.ts'
-import type { Shortage } from './ports.ts'
-import { hasPossibleCopies, untrackedText } from './verdict.ts'
+import type { Reason } from './messages.ts'
+import { copiesOf, decodePinOf, isOfPin, isWanted, setOfKey } from './pin.ts'
+import type { OnOneSite, Shortage } from './ports.ts'
+import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verdict.ts'
 
 type ShortageDeps = Context & { coordinator: Coordinator; list: () => AsyncIterable<PinInfo> }
 
@@ -160,17 +158,6 @@ async function withCauses(
     signal?.throwIfAborted()
   }
   return reasons
-}
-
-/** Infers the cause from a pin's status, for a coordinator that did not report one. Pure. */
-export function causeOf(
-  { places, held, open = 0, size }: PinInfo,
-  largestRoom = Number.POSITIVE_INFINITY,
-): Pick<Reason, 'cause' | 'copies'> {
-  const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
-  const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
-  const cause = count('failing') > 0 ? 'failing' : count('away') > 0 ? 'away' : isCramped ? 'room' : 'members'
-  return { cause, copies: held + open === 0 ? 0 : held + open + count('away') }
 }
 
 async function namesOf(deps: ReportDeps, keys: string[], signal: AbortSignal | undefined): Promise<Shortage['down']> {

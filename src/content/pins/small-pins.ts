@@ -1,9 +1,10 @@
 // Small pins come in floods, and each costs more in requests and commits than in bytes. These are the limits by which
 // they are batched.
+
+import { limits } from '../../core/limits.ts'
 import type { Pin } from './pin.ts'
 
 export const smallPins = {
-  bytesMax: 64 * 1024,
   /** A coordinator handles the first new small pin at once, and those that follow in batches at this interval. */
   gatherMs: 100,
   /** A batch takes one of a holder's fetch slots. It is small enough for one report, and not to delay other fetches. */
@@ -25,5 +26,5 @@ export const smallPins = {
 } as const
 
 export function isSmall({ group, set, sizeBytes }: Pin): boolean {
-  return !group && !set && sizeBytes <= smallPins.bytesMax
+  return !group && !set && sizeBytes <= limits.smallPinBytesMax
 }

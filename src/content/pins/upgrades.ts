@@ -9,7 +9,7 @@ import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-import { PinsError } from './errors.ts'
+import { PinsError, upgradeText } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
 import type { PinClient } from './peers.ts'
 import type { PinsDeps } from './ports.ts'
@@ -213,14 +213,4 @@ export class Upgrades extends WakeableWorker {
 
 function levelOf(value: Uint8Array | undefined): number {
   return value?.[0] ?? 0
-}
-
-export function upgradeText(feature: string, pending: readonly PeerId[]): string {
-  const { what, mend } = upgradeTrouble(feature, pending)
-  return `${what}: ${mend}`
-}
-
-export function upgradeTrouble(feature: string, pending: readonly PeerId[]): { what: string; mend: string } {
-  const mend = `upgrade and start ${pending.length === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
-  return { what: `${feature} needs a newer potluck on ${pending.join(', ')}`, mend }
 }

@@ -1,10 +1,12 @@
 // The verdict on a pin or folder, from the coordinators' reports on its parts. Pure. The least-replicated part decides,
-// and a part that nobody reports on has no copy. tolerance.ts, exposure.ts and deletion.ts answer the other questions
-// from the same evidence.
-import type { PlaceInfo, Replication } from '../../api/pins.ts'
+// and a part that nobody reports on has no copy. safety/ answers the other questions from the same evidence.
+import type { PinInfo, PlaceInfo, Replication } from '../../api/pins.ts'
+import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { CoordinatorReport, ReportedHolder } from './messages.ts'
+import type { CoordinatorReport, Reason, ReportedHolder } from './messages.ts'
 import { copiesOf, type GroupPin } from './pin.ts'
+import type { OnOneSite } from './ports.ts'
+import { siteCauses } from './safety/sites.ts'
 import { type Parts, spreadOf, toleranceOf, type ZoneOf } from './safety/tolerance.ts'
 
 export interface GroupState {
@@ -158,4 +160,38 @@ export function placesOf(states: readonly GroupState[]): Omit<PlaceInfo, 'zone'>
       return { peerId, state, bytes, ...(why !== undefined && { why }) }
     },
   )
+}
+
+/** Infers the cause from a pin's status, for a coordinator that did not report one. */
+export function causeOf(
+  { places, held, open = 0, size }: PinInfo,
+  largestRoom = Number.POSITIVE_INFINITY,
+): Pick<Reason, 'cause' | 'copies'> {
+  const count = (wanted: string): number => places.filter(({ state }) => state === wanted).length
+  const isCramped = count('full') > 0 || (size ?? 0) > largestRoom
+  const cause = count('failing') > 0 ? 'failing' : count('away') > 0 ? 'away' : isCramped ? 'room' : 'members'
+  return { cause, copies: held + open === 0 ? 0 : held + open + count('away') }
+}
+
+/**
+ * Merges reports of content that is at one site. A set appears once, with its most urgent cause. Whole pins, and sets
+ * that do not fit into a message, are counted instead of listed.
+ */
+export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
+  const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)
+  const sets = new Map<string, OnOneSite>()
+  for (const one of all) {
+    const known = one.set === undefined ? undefined : sets.get(one.set)
+    if (one.set !== undefined && (!known || urgency(one) > urgency(known))) sets.set(one.set, one)
+  }
+  const ordered = [...sets.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || urgency(b) - urgency(a))
+  const listed = ordered.splice(0, limits.oneSiteListed - 2 * siteCauses.length)
+  const rest = [...ordered, ...all.filter(({ set }) => set === undefined)]
+  const counted = Array.from(Map.groupBy(rest, ({ cause, isFolder }) => `${cause} ${isFolder}`).values(), (same) => ({
+    ...same[0]!,
+    count: same.reduce((sum, { count }) => sum + count, 0),
+    set: undefined,
+    name: undefined,
+  }))
+  return [...listed, ...counted]
 }

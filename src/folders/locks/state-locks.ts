@@ -3,9 +3,8 @@
 // refuse.
 
 import type { StateLock } from '../../content/pins/folder-set.ts'
-import { lockTimes } from '../../content/pins/locks/limits.ts'
-import type { Term } from '../../content/pins/locks/notices.ts'
-import type { Now } from '../../content/pins/locks/rules.ts'
+import type { Now, Term } from '../../content/pins/retention.ts'
+import { times } from '../../core/times.ts'
 import { timeOf } from '../../core/units.ts'
 import { locksSince } from '../bucket/locks.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -26,7 +25,7 @@ export async function* stateLocksSince(nodes: Nodes, before: State | undefined, 
   const known = new Set(before?.snapshots?.map(idOf))
   yield* snapshotsOf(now).flatMap((one) => (known.has(idOf(one)) ? [] : (lockOf(one) ?? [])))
   for await (const { retention, isHeld, sizeBytes } of locksSince(nodes, before?.bucket, now.bucket)) {
-    if (isHeld) yield { mode: 'hold', forMs: lockTimes.foreverMs, untilMs: 0, sizeBytes }
+    if (isHeld) yield { mode: 'hold', forMs: times.lockForeverMs, untilMs: 0, sizeBytes }
     if (!retention) continue
     const mode = retention.mode === 'COMPLIANCE' ? 'compliance' : 'governance'
     yield { mode, forMs: Math.max(0, retention.untilMs - retention.sinceMs), untilMs: retention.untilMs, sizeBytes }

@@ -1,10 +1,9 @@
 // Describes the content that has no copy in a second zone, and warns about unnamed or misspelled zones. Pure.
-// src/content/pins/safety/sites.ts says what counts as a second zone.
+// `siteOf` in src/core/member.ts says what counts as a second zone.
 import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
 import { shellWord } from '../../base/shell-word.ts'
-import type { OnOneSite } from '../../content/pins/messages.ts'
-import { siteOf, sitesOf } from '../../content/pins/safety/sites.ts'
-import type { RingMember } from '../../core/member.ts'
+import type { OnOneSite } from '../../content/pins/ports.ts'
+import { type RingMember, siteOf, sitesOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { typedIdOf } from '../../folders/registry/namesakes.ts'
 

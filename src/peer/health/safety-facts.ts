@@ -1,8 +1,8 @@
 // Gathers what the safety model knows about the copies of all pins and folders.
 // It queries every online member.
 import type { Abortable } from '../../base/abort.ts'
-import { joinOnOneSite } from '../../content/pins/one-site.ts'
 import type { Shortage } from '../../content/pins/ports.ts'
+import { joinOnOneSite } from '../../content/pins/verdict.ts'
 import type { Store } from '../../content/store/open.ts'
 import type { Member } from '../../core/member.ts'
 import { times } from '../../core/times.ts'

@@ -8,9 +8,9 @@ import type { PinInfo } from '../../api/pins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import type { Pins } from '../../content/pins/pins.ts'
-import { smallPins } from '../../content/pins/small-pins.ts'
 import { blockSpace } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
+import { limits } from '../../core/limits.ts'
 import type { Progress } from '../../core/progress.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
@@ -79,7 +79,7 @@ async function store(
   const { cid, dagBytes, added } = await addContent(writer, source, options)
   const { signal } = options
   // For a small pin, skip the flush: its blocks are committed in the same transaction that pins its root.
-  const sharesCommit = isPinned && dagBytes <= smallPins.bytesMax
+  const sharesCommit = isPinned && dagBytes <= limits.smallPinBytesMax
   if (!sharesCommit) await writer.flush({ signal })
   signal?.throwIfAborted()
   const size = { dagBytes, blocks: added.blocks, signal, ...(sharesCommit && { writer }) }

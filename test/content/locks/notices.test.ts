@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { lockLimits } from '../../../src/content/pins/locks/limits.ts'
-import { inherited, lockModes, mergeNotices, outlasts, suffices } from '../../../src/content/pins/locks/notices.ts'
+import { inherited, mergeNotices, outlasts, suffices } from '../../../src/content/pins/locks/notices.ts'
 import { isReleased, remainingMs } from '../../../src/content/pins/locks/rules.ts'
+import { lockModes } from '../../../src/content/pins/retention.ts'
 
 const small = fc.nat(1_000)
 const notice = fc

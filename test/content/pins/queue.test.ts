@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { FetchQueue } from '../../../src/content/pins/holder/queue.ts'
 import { smallPins } from '../../../src/content/pins/small-pins.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
+import { limits } from '../../../src/core/limits.ts'
 
 const { cid } = Block.of(codecs.raw, Buffer.from('any'))
 
@@ -23,7 +24,7 @@ function batchesOf(missing) {
 
 test('every replica is fetched once, and only small ones share a bounded batch', () => {
   const kind = fc.record({
-    sizeBytes: fc.constantFrom(1, 1024, smallPins.bytesMax, smallPins.bytesMax + 1),
+    sizeBytes: fc.constantFrom(1, 1024, limits.smallPinBytesMax, limits.smallPinBytesMax + 1),
     proven: fc.constantFrom([], ['source']),
     isAlone: fc.boolean(),
     length: fc.integer({ min: 1, max: 400 }),
@@ -36,7 +37,7 @@ test('every replica is fetched once, and only small ones share a bounded batch',
     for (const batch of batches.filter(({ length }) => length > 1)) {
       assert.ok(batch.length <= smallPins.batchPinsMax)
       assert.ok(batch.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) <= smallPins.batchBytesMax)
-      assert.ok(batch.every(({ sizeBytes, state }) => sizeBytes <= smallPins.bytesMax && !state.isAlone))
+      assert.ok(batch.every(({ sizeBytes, state }) => sizeBytes <= limits.smallPinBytesMax && !state.isAlone))
     }
   })
   fc.assert(property, { numRuns: 30 })

@@ -2,8 +2,7 @@
 // shown by `potluck activity --verbose`. Pure.
 import type { AdditionReason, CopyEvent, RemovalReason } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { setOfKey } from '../group-keys.ts'
-import { offloadersOf, type Pin, pinnedCidOf } from '../pin.ts'
+import { offloadersOf, type Pin, pinnedCidOf, setOfKey } from '../pin.ts'
 import type { Plan, Standing } from './plan.ts'
 
 interface Keyed {

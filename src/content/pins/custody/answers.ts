@@ -1,7 +1,8 @@
 // A holder's answers about the content that it has in custody, and about the past folder states in its journal
 // (journal.ts). Only admins may ask; serve.ts refuses other roles.
+
+import type { Snapshot } from '../retention.ts'
 import type { Custody } from './custody.ts'
-import type { Snapshot } from './formats.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
 
 /**

@@ -78,7 +78,6 @@ export const spans = encoding(span)
  * the requested one, at which the holder knew of no newer subject.
  */
 export const snapshot = row('snapshot', { key, subject: cid, sinceMs: time, knownMs: time })
-export type Snapshot = TypeOf<typeof snapshot>
 
 /** An admin's permission to end the custody of one record. */
 const release = row('release', {

@@ -5,15 +5,16 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { eachOf } from '../../../base/parallel.ts'
+import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Role } from '../../../core/rights.ts'
-import { isOfPin } from '../group-keys.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { lockReleasePrefix, lockReleases } from '../locks/formats.ts'
-import { isReleasableMode, lastSerial } from '../locks/notices.ts'
+import { lastSerial } from '../locks/notices.ts'
 import type { Answer, Request } from '../messages.ts'
-import { type GroupPin, type Pin, pinKey } from '../pin.ts'
+import { type GroupPin, isOfPin, type Pin, pinKey } from '../pin.ts'
+import { isReleasableMode, type Snapshot, type Source } from '../retention.ts'
 import {
   claimedPeriodKey,
   durations,
@@ -23,16 +24,11 @@ import {
   type Release,
   releasePrefix,
   releases,
-  type Snapshot,
   statedPeriodKey,
   wholeMs,
 } from './formats.ts'
 import { custodyTimes } from './limits.ts'
-import { parseCid, rankOf, valuesOf } from './rules.ts'
-
-/** Who has reported a folder state, the most trustworthy first. `members`: a member, confirmed by another machine. */
-export const sources = ['admin', 'storage', 'members', 'member'] as const
-export type Source = (typeof sources)[number]
+import { rankOf, valuesOf } from './rules.ts'
 
 export interface Snapshots {
   bySource: Record<Source, Snapshot[]>

@@ -2,8 +2,9 @@
 // when until when it did so, by this machine's clock. Spans are reported as `Snapshot`s, which are unrelated to those
 // that users take. The journal also records *absences*, when this machine was out of touch and may have missed states.
 import type { Table, TableOperation } from '../../../core/ports.ts'
-import { prefixOfSet } from '../group-keys.ts'
-import { durations, type Rank, rowsBelow, type Snapshot, type Span, spans } from './formats.ts'
+import { prefixOfSet } from '../pin.ts'
+import type { Snapshot } from '../retention.ts'
+import { durations, type Rank, rowsBelow, type Span, spans } from './formats.ts'
 import { custodyTimes } from './limits.ts'
 import { compareRanks, spansBoundary } from './rules.ts'
 

@@ -1,13 +1,13 @@
 // The rules of custody: what a holder remembers of a record, when a root may be freed, and which folder states stay in
 // the journal. Pure. A *release* here is an admin's permission to end custody. Its times are by the admin's clock, and
 // all others by the holder's.
-import { CID } from 'multiformats/cid'
+
+import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Rights } from '../../../core/rights.ts'
 import type { Message } from '../../../core/shapes.ts'
-import { isOfPin } from '../group-keys.ts'
 import { stagedRequestId } from '../groups/record.ts'
-import { copiesOf, isRemoved, type Pin, pinKey } from '../pin.ts'
+import { copiesOf, isOfPin, isRemoved, type Pin, pinKey } from '../pin.ts'
 import type { PinRecord } from '../ports.ts'
 import { lowestRank, type Observed, type Period, type Rank, type Release } from './formats.ts'
 import { custodyLimits, custodyTimes } from './limits.ts'
@@ -46,14 +46,6 @@ function parentKey(key: string, { group }: Pin): string | undefined {
   if (!group) return key
   const subject = isOfPin(key) && group.set ? parseCid(group.subject) : undefined
   return subject && pinKey(subject)
-}
-
-export function parseCid(text: string | undefined): CID | undefined {
-  try {
-    return text === undefined ? undefined : CID.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /** True if a copy may be freed without custody, because enough other machines (`provers`) have proven theirs. */

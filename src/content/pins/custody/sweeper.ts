@@ -4,9 +4,9 @@
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import { counted } from '../../../core/units.ts'
-import { isGroupKey, isOfPin, setOfKey } from '../group-keys.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { LockExpiry } from '../locks/expiry.ts'
+import { isGroupKey, isOfPin, setOfKey } from '../pin.ts'
 import {
   claimedPeriodKey,
   durations,

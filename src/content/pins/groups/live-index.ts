@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import { keyIdIn } from '../../../core/sealed.ts'
-import type { Entry, Sealing } from '../sealing.ts'
+import type { Entry, Sealing } from '../ports.ts'
 import type { Contents } from './manifest.ts'
 
 /** The block was live once, and is not any more. */

@@ -22,7 +22,7 @@ import {
   type TypeOf,
 } from '../../../core/shapes.ts'
 import { PinsError } from '../errors.ts'
-import type { Entry } from '../sealing.ts'
+import type { Entry } from '../ports.ts'
 import { groupLimits } from './limits.ts'
 
 /**

@@ -13,19 +13,20 @@ import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
 import { removalOfAll } from '../coordinator/holder-changes.ts'
 import { PinsError } from '../errors.ts'
-import { keysOfSet, setOfKey } from '../group-keys.ts'
 import { pinLimits } from '../limits.ts'
 import {
   copiesOf,
   type GroupPin,
   isGroup,
   isWanted,
+  keysOfSet,
   mergePins,
   offloadersOf,
   type Pin,
   pinKey,
   pinOf,
   pinPrefix,
+  setOfKey,
   withoutRequests,
 } from '../pin.ts'
 import { holdersProve } from '../proof.ts'

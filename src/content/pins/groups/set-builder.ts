@@ -10,9 +10,16 @@ import type { BlockStore, Losses } from '../../../core/ports.ts'
 import type { Kind } from '../../../core/walk.ts'
 import type { Context } from '../context.ts'
 import { PinsError } from '../errors.ts'
-import { keysOfSet, pinSetPrefix, prefixOfSet } from '../group-keys.ts'
-import { type GroupPin, mergePins, type PinRequest, withoutRequests } from '../pin.ts'
-import type { Entry } from '../sealing.ts'
+import {
+  type GroupPin,
+  keysOfSet,
+  mergePins,
+  type PinRequest,
+  pinSetPrefix,
+  prefixOfSet,
+  withoutRequests,
+} from '../pin.ts'
+import type { Entry } from '../ports.ts'
 import { type GroupState, isReplicated } from '../verdict.ts'
 import type { Groups } from './groups.ts'
 import { groupLimits, groupTimes } from './limits.ts'

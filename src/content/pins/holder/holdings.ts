@@ -21,10 +21,20 @@ import {
 } from '../../../core/roots.ts'
 import type { Custody } from '../custody/custody.ts'
 import { rowsBelow } from '../custody/formats.ts'
-import { groupPrefix, isGroupKey } from '../group-keys.ts'
 import type { Locks } from '../locks/locks.ts'
 import type { HeldRevision } from '../messages.ts'
-import { cidOfKey, decodePin, encodePin, mergePins, type Pin, pinKey, pinnedCidOf, pinPrefix } from '../pin.ts'
+import {
+  cidOfKey,
+  decodePin,
+  encodePin,
+  groupPrefix,
+  isGroupKey,
+  mergePins,
+  type Pin,
+  pinKey,
+  pinnedCidOf,
+  pinPrefix,
+} from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
 import { isSmall } from '../small-pins.ts'

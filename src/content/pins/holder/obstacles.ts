@@ -1,8 +1,8 @@
 // Tracks the gates that keep a holder from fetching a folder's groups, and the copies that it could not make. Their
 // coordinators may be skipping this peer, so the copies are retried as soon as an obstacle may be gone.
 
-import { setOfKey } from '../group-keys.ts'
 import { pinLimits } from '../limits.ts'
+import { setOfKey } from '../pin.ts'
 import type { Replica } from './holdings.ts'
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */

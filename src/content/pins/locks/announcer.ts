@@ -13,19 +13,10 @@ import { groupLimits } from '../groups/limits.ts'
 import type { LiveSet, LiveSetDeps } from '../groups/live-set.ts'
 import { withNotices } from '../groups/record.ts'
 import type { GroupPin } from '../pin.ts'
+import { isReleasableMode, type Term } from '../retention.ts'
 import { announcedRow, announcedStates, type Seen } from './formats.ts'
 import { lockTimes } from './limits.ts'
-import {
-  inForce,
-  isReleasableMode,
-  longerOf,
-  type Notice,
-  noticeOf,
-  outlasts,
-  slackOf,
-  suffices,
-  type Term,
-} from './notices.ts'
+import { inForce, longerOf, type Notice, noticeOf, outlasts, slackOf, suffices } from './notices.ts'
 
 export type FolderDeps = LiveSetDeps & { hooks: FolderHooks; history: CustodyHistory }
 

@@ -5,8 +5,9 @@ import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { withNotices } from '../groups/record.ts'
+import { isReleasableMode } from '../retention.ts'
 import { type LockedGroup, type LockRelease, lockReleasePrefix, lockReleases, type Seen } from './formats.ts'
-import { idOfNotice, inForce, isReleasableMode } from './notices.ts'
+import { idOfNotice, inForce } from './notices.ts'
 import { isReleased, remainingMs } from './rules.ts'
 
 export class LockExpiry implements Disposable {

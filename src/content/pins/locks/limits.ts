@@ -14,8 +14,6 @@ export const lockLimits = {
 
 export const lockTimes = {
   slackMostMs: dayMs,
-  /** The period of a legal hold, and the largest `lock.max`. */
-  foreverMs: 36_600 * dayMs,
   /** Without an earlier state to compare with, a lock of this age still counts as new. */
   recentMs: hourMs,
 } as const

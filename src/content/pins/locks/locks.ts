@@ -6,20 +6,21 @@ import type { Clock } from '../../../base/clock.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { isSealed, keyOfBlock } from '../../../core/block.ts'
+import { parseCid } from '../../../core/cid.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockStore, TableOperation, TransactionalTable } from '../../../core/ports.ts'
 import { type NamedRoots, type Reason, releasesOf, superseded } from '../../../core/roots.ts'
 import type { Copy } from '../custody/custody.ts'
 import { rowsBelow, wholeMs } from '../custody/formats.ts'
-import { parseCid } from '../custody/rules.ts'
-import { groupPrefix, prefixOfSet, setOfKey } from '../group-keys.ts'
 import { groupLimits } from '../groups/limits.ts'
 import { buildManifest, bytesOf, compareManifests, noContents, readManifest } from '../groups/manifest.ts'
-import type { Entry } from '../sealing.ts'
+import { groupPrefix, prefixOfSet, setOfKey } from '../pin.ts'
+import type { Entry } from '../ports.ts'
+import { type LockedState, lockRootPrefix, type Now } from '../retention.ts'
 import { type Kept, type LockedGroup, lockedGroups, lockedStates } from './formats.ts'
 import { lockLimits } from './limits.ts'
 import { idOfNotice, inForce, outlasts } from './notices.ts'
-import { closestPair, isCapped, joinKept, type Now, remainingMs } from './rules.ts'
+import { closestPair, isCapped, joinKept, remainingMs } from './rules.ts'
 
 interface LocksDeps {
   /** It must outlive this machine's membership. */
@@ -42,15 +43,6 @@ export interface LockedSet {
   isCapped: boolean
 }
 
-export interface LockedState {
-  /** The key of the state's group. */
-  key: string
-  subject: CID
-  name: string | undefined
-  seenMs: number
-}
-
-export const lockRootPrefix = 'lock/'
 const statePrefix = 'state/'
 const nameOf = (key: string, root: string): string => `${lockRootPrefix}${key} ${root}`
 const rootsOf = (group: LockedGroup | undefined): Set<string> => new Set(group?.kept.map(({ root }) => root))

@@ -1,13 +1,9 @@
 // A notice in a group's record asks the holders to keep the group's present manifest for a period. Pure.
 // Any member can alter a record, so a notice binds a holder only through what that holder has stored (locks.ts).
 import { count, flag, list, row, type TypeOf, word } from '../../../core/shapes.ts'
+import { times } from '../../../core/times.ts'
+import { lockModes, type Term } from '../retention.ts'
 import { lockLimits, lockTimes } from './limits.ts'
-
-/** An admin can release the last two. */
-export const lockModes = ['compliance', 'governance', 'hold'] as const
-
-/** A lock ends when `forMs` has passed and the date `untilMs` has too, so no single wrong clock shortens it. */
-export type Term = Pick<Notice, 'mode' | 'forMs' | 'untilMs'>
 
 export const notice = row('lock', {
   mode: word('mode', lockModes),
@@ -22,7 +18,6 @@ export const notice = row('lock', {
 export type Notice = TypeOf<typeof notice>
 export const notices = list('list of locks', notice, lockModes.length * lockLimits.noticesMax)
 
-export const isReleasableMode = ({ mode }: Pick<Term, 'mode'>): boolean => mode !== 'compliance'
 export const slackOf = (forMs: number): number =>
   Math.min(lockTimes.slackMostMs, Math.floor(forMs * lockLimits.slackShare))
 export const idOfNotice = ({ mode, serial, revision, forMs, untilMs }: Notice): string =>
@@ -51,7 +46,7 @@ export function joinNotices(a: Notice, b: Notice): Notice {
  */
 export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
   const unitMs = 2 ** Math.floor(Math.log2(Math.max(1, slackOf(term.forMs) / 16)))
-  const forMs = Math.min(lockTimes.foreverMs, Math.ceil(term.forMs / unitMs) * unitMs)
+  const forMs = Math.min(times.lockForeverMs, Math.ceil(term.forMs / unitMs) * unitMs)
   const serial = Math.min(Number.MAX_SAFE_INTEGER, lastSerial(group.locks) + 1)
   return { mode: term.mode, forMs, untilMs: term.untilMs, serial, revision: group.revision, isOver: false }
 }

@@ -1,16 +1,9 @@
 // A holder's decisions about locks: when one has run out, when a release ends it, and which manifests are merged.
 // Pure.
 import { wholeMs } from '../custody/formats.ts'
+import { isReleasableMode, type Now } from '../retention.ts'
 import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
-import { isReleasableMode, joinNotices, slackOf } from './notices.ts'
-
-export interface Now {
-  /** This machine's proven time. */
-  elapsedMs: number
-  wallMs: number
-  /** The setting `lock.max`. */
-  maxMs: number
-}
+import { joinNotices, slackOf } from './notices.ts'
 
 /** Zero or less once the lock has run out. */
 export function remainingMs({ notice, sinceMs }: Seen, { elapsedMs, wallMs, maxMs }: Now): number {

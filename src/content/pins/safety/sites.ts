@@ -1,20 +1,7 @@
-// Decides whether content would survive the loss of a house, and if not, why. Pure. A site is a zone that can be
-// trusted to be a separate location: zone names that differ only in case or Unicode form are one site, and a storage
-// machine belongs to no site until its zone is set.
-import { defaultZone, type RingMember } from '../../../core/member.ts'
+// Decides whether content would survive the loss of a house, and if not, why. Pure.
+// `siteOf` in src/core/member.ts defines a site.
+import { type RingMember, siteOf, sitesOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
-
-type Placed = Pick<RingMember, 'zone' | 'isStorage'>
-
-export const siteOfZone = (zone: string): string => zone.normalize('NFC').toLowerCase()
-
-export function siteOf({ zone, isStorage }: Placed): string | undefined {
-  return isStorage && zone === defaultZone ? undefined : siteOfZone(zone)
-}
-
-export function sitesOf(members: readonly Placed[]): Set<string> {
-  return new Set(members.flatMap((member) => siteOf(member) ?? []))
-}
 
 /**
  * In rising order of urgency. `single`: only one copy is wanted. `members`: no member at another site may hold it.

@@ -3,13 +3,20 @@
 // clock is, and must release the content afterwards.
 import type { CID } from 'multiformats/cid'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
 import { withNotices } from '../../../content/pins/groups/record.ts'
 import { lockReleasePrefix, lockReleases } from '../../../content/pins/locks/formats.ts'
-import { lockTimes } from '../../../content/pins/locks/limits.ts'
-import { encodePin, type GroupPin, isGroup, type Pin, pinOf, withoutRequests } from '../../../content/pins/pin.ts'
+import {
+  encodePin,
+  type GroupPin,
+  groupPrefix,
+  isGroup,
+  type Pin,
+  pinOf,
+  withoutRequests,
+} from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import { times } from '../../../core/times.ts'
 import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
 import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
 import type { Judged } from '../judged.ts'
@@ -58,7 +65,7 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   // A folder that survived the attack copies its locks into new groups, so they may take longer to end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
-  for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(lockTimes.foreverMs / 5, 10 * settleMs)
+  for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(times.lockForeverMs / 5, 10 * settleMs)
   for (const peer of holders) judged.check('locks end', !hasLocks(peer), `${peer.name} still has locks`)
 }
 

@@ -2,8 +2,8 @@
 // collection. If its reason is `proven` (other holders have proven their copies) or `ended` (the pin was removed), that
 // reason must also be true at the time of the release.
 import type { CID } from 'multiformats/cid'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
 import { readManifest } from '../../../content/pins/groups/manifest.ts'
+import { groupPrefix } from '../../../content/pins/pin.ts'
 import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
 import type { Guard, Reason } from '../../../core/roots.ts'
 import { includes } from '../../../folders/map/join.ts'

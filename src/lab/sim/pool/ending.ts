@@ -3,7 +3,7 @@
 // damage must have been detected.
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
-import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/group-keys.ts'
+import { groupPrefix, pinSetPrefix, prefixOfSet } from '../../../content/pins/pin.ts'
 import { codecs, keyOfBlock } from '../../../core/block.ts'
 import { machineOf } from '../../../folders/map/entries.ts'
 import { includes } from '../../../folders/map/join.ts'

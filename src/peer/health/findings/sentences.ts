@@ -1,8 +1,7 @@
 // What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of their kind.
 // remedies.ts has the advice. Pure.
 import type { LostFiles } from '../../../api/pins.ts'
-import type { Doubt } from '../../../content/pins/messages.ts'
-import type { Shortage } from '../../../content/pins/ports.ts'
+import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
 import { counted } from '../../../core/units.ts'
 import { endings } from '../../access-keys/record.ts'
 import { stagedIn } from '../../mounts/text.ts'

@@ -2,7 +2,7 @@
 
 import { type Abortable, abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { upgradeTrouble } from '../../../content/pins/upgrades.ts'
+import { upgradeTrouble } from '../../../content/pins/errors.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may } from '../../../core/rights.ts'

@@ -1,7 +1,6 @@
 // Determines which machines keep the off-site copies, and which have stopped without an admin's request. Pure.
 
-import { siteOf, sitesOf } from '../../../content/pins/safety/sites.ts'
-import type { RingMember } from '../../../core/member.ts'
+import { type RingMember, siteOf, sitesOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 
 export interface Keeper {

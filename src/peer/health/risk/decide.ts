@@ -1,5 +1,5 @@
 // Builds the risk report's findings about records and rights, and derives the verdict from all findings. Pure.
-// src/peer/health/risk/exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
+// exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
 import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
 import type { RecordCopy } from '../../../content/records/types.ts'
 import type { PeerId } from '../../../core/peer.ts'

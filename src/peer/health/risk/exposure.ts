@@ -1,7 +1,8 @@
 // Whether a group or pin survives the loss of given machines, and what is in the way. Pure.
 // Only a proof from another machine that answers makes something `proven`; missing evidence makes it `unknown`.
+
+import type { PlaceInfo } from '../../../api/pins.ts'
 import type { Obstacle } from '../../../api/risk.ts'
-import type { ReportedHolder } from '../../../content/pins/messages.ts'
 import type { PeerId } from '../../../core/peer.ts'
 
 /** In rising order of danger. Content that the lost machines have no part of also counts as `proven`. */
@@ -25,7 +26,7 @@ export interface Scenario {
 /** What is known about the copies of a group or whole pin. */
 export interface CopyEvidence {
   /** Undefined without a coordinator's report on the current revision. */
-  holders: readonly Pick<ReportedHolder, 'peer' | 'state'>[] | undefined
+  holders: readonly { peer: PeerId; state: PlaceInfo['state'] }[] | undefined
   /** The coordinator has not seen the current revision yet. */
   isBehind: boolean
   /** Machines that may have kept their own copy when they added it. Nobody audits that. */
@@ -36,7 +37,7 @@ export interface CopyEvidence {
 
 export const proven: Exposure = { level: levels.proven, obstacles: [] }
 
-const reasons: Record<ReportedHolder['state'], Obstacle['reason']> = {
+const reasons: Record<PlaceInfo['state'], Obstacle['reason']> = {
   // Only for a holder that is silent.
   held: 'offline',
   away: 'offline',

@@ -1,7 +1,7 @@
 // What a risk report is about: this machine, another member, or all machines of a zone.
 // A name that matches both a machine and a zone means the machine.
 import { codeOf } from '../../../base/errors.ts'
-import { siteOf, siteOfZone } from '../../../content/pins/safety/sites.ts'
+import { siteOf, siteOfZone } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { NodeError } from '../../home/errors.ts'
 import { memberNamed } from '../../node/membership.ts'

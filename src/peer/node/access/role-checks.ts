@@ -1,8 +1,7 @@
 // Refuses a change of role, or leaving, that would leave the cluster without an admin or without its only copy of
 // something.
 import type { Abortable } from '../../../base/abort.ts'
-import { groupPrefix } from '../../../content/pins/group-keys.ts'
-import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
+import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Role } from '../../../core/rights.ts'

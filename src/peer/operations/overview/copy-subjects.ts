@@ -2,7 +2,7 @@
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { pinSetPrefix } from '../../../content/pins/group-keys.ts'
+import { pinSetPrefix } from '../../../content/pins/pin.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Subject } from './copy-events.ts'
