@@ -37,6 +37,12 @@ export interface Wanted {
   tag: string | undefined
 }
 
+/** A path with the version that a disk has there. */
+export interface TaggedPath {
+  path: string
+  tag: string
+}
+
 /** A local change to a path. */
 export interface Edit {
   path: string
@@ -48,11 +54,15 @@ export interface Edit {
   /** `now` may be damaged: it is kept as a version that was never current, and nothing else changes. */
   isSuspect?: boolean | undefined
   /** The origin of a renamed `now`. Another edit, in this batch or an earlier one, removes or replaces it there. */
-  from?: { path: string; tag: string } | undefined
+  from?: TaggedPath | undefined
   /** Further origins of a directory that this disk has merged from several Unicode forms. */
   alsoFrom?: readonly NonNullable<Edit['from']>[] | undefined
   /** `now` is the version `before`, and is written again only to link it to `from`. Nothing happens if that version has ended. */
   isLate?: boolean | undefined
+  /** `now` is another file or directory than the one at the path, and is written even if the two are equal. */
+  isDistinct?: boolean | undefined
+  /** Of a new path: the nearest directory above it that has a version on this disk. */
+  within?: TaggedPath | undefined
 }
 
 /** The changes that a disk has to apply. */
@@ -96,6 +106,8 @@ export interface FolderState {
   admitPaths?(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Error>>
   /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
   locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
+  locateReplaced?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
   /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */

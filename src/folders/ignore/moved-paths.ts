@@ -9,7 +9,7 @@ import { matcherOf } from './patterns.ts'
 
 const any = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
-/** `origin` is the earlier path that a rule matches. */
+/** `origin` is the path that a rule matches: the earlier one, or the one to which it could not be moved. */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })
 

@@ -154,7 +154,7 @@ class Editing {
     rows: Rows,
     name: string,
     tag: Tag | undefined,
-    { path, now, copyOfMs, from: origin, alsoFrom = [], isLate }: Edit,
+    { path, now, copyOfMs, from: origin, alsoFrom = [], isLate, isDistinct }: Edit,
   ): string | undefined {
     const from = tag?.row ?? name
     const both = [rows.get(name)!, ...(from === name ? [] : [rows.get(from)!])]
@@ -167,7 +167,8 @@ class Editing {
     const isThere = same.some(({ dot, item }) => gone.has(keyOfDot(dot)) && isSameItem(item, now))
     if (isLate && !isThere) return undefined
     // No write is needed: another machine has added the same content, the edit is a repeat, or nothing has changed.
-    if ((isThere && !isLate) || (same.length > 0 && gone.size === 0)) return tagOf({ entries: same, row: name })
+    const isAdded = same.length > 0 && gone.size === 0
+    if (isDistinct ? isAdded && tag : isAdded || (isThere && !isLate)) return tagOf({ entries: same, row: name })
     const base = both[0]!.live.length === 0 && both[0]!.past.find((one) => tag?.dots.has(keyOfDot(one.dot)))
     if (base && base.item.type !== 'folder') this.#noteStranded(path, both[0]!, base)
     for (const { dot } of repeatsOf(both[0]!, ({ dot }) => tag?.dots.has(keyOfDot(dot)) === true))

@@ -44,6 +44,15 @@ interface Linking {
   isOwn: (dot: Dot) => boolean
 }
 
+/** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
+const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
+/** The names that editors and office suites give the old file during a save. They delete or replace it afterwards. */
+const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
+
+export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)
+
+export const isToBackup = (from: string, to: string): boolean => asBackup.test(`/${to}`) && !asBackup.test(`/${from}`)
+
 /** Links the versions that have ended at the old paths to their new entries. */
 export async function linkRenames(
   deps: UpdateDeps,
@@ -57,8 +66,11 @@ export async function linkRenames(
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
     const isEnded = (one: Entry): boolean => versions.some((version) => isSameDot(version.dot, one.dot))
     const isFolder = item.type === 'folder'
-    if (isFolder && row.live.length > 0) return row
-    if (isFolder && isShown(row)) stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
+    const isReplacement = (one: Entry): boolean =>
+      one.item.type === 'folder' && one.dot.writer === dot.writer && one.dot.count > earlier && versions.length > 0
+    if (isFolder && !row.live.every(isReplacement)) return row
+    if (isFolder && row.live.length === 0 && isShown(row))
+      stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
     if (isFolder && versions.length === 0) {
       // The directory had no entry of its own, and needs a version to carry the link. A version that lasted less than 2
       // ms would be taken as the sign of a wrong clock.

@@ -9,18 +9,14 @@ import { hasSeen, isSameContent, isSameDot } from './entries.ts'
 import { includes, joinStates } from './join.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { departureOf, destinationsOf, lastOf, type Stranded, successorOf } from './renames.ts'
+import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded, successorOf } from './renames.ts'
+import { newPathsOf, type Replaced, replacedBefore, replacedIn } from './replaced-directories.ts'
 import { isShown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
 
 /** Supplies the author of the moves. Undefined on a machine that must not change the folder by itself. */
 export type Mover = (() => Author) | undefined
-
-/** The directories into which desktops, file servers and applications such as Obsidian, Logseq and digiKam move deleted files. */
-const inTrash = /(^|\/)([._]?d?trash(es|-\d+)?|[.#@$]recycle(\.bin)?)\//i
-/** The names that editors and office suites give the old file during a save. They delete or replace it afterwards. */
-const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
 
 interface Side {
   row: Row
@@ -31,8 +27,8 @@ interface Side {
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
   if (!mover || includes(one, other)) return joined
-  const { stranded, outdated } = await strandedBetween(deps.nodes, one, other, joined)
-  const moved = await followRenames(deps, joined, stranded, mover)
+  const { stranded, outdated, replaced } = await strandedBetween(deps.nodes, one, other, joined)
+  const moved = await followRenames(deps, await moveAdded(deps, joined, replaced, mover), stranded, mover)
   // Without `disk`, these deletions would also end what has just been moved into their entries' places.
   const author = (): Author => ({ ...mover(), isMover: true, disk: { isFromDisk: () => false } })
   return outdated.length === 0 ? moved : (await editState(deps, moved, outdated, author())).state
@@ -46,7 +42,10 @@ export async function editAndFollow(
   { author, mover }: { author: Author; mover: Mover },
 ): Promise<{ state: State; tags: (string | undefined)[] }> {
   const edited = await editState(deps, state, edits, author)
-  return mover ? { ...edited, state: await followRenames(deps, edited.state, edited.stranded, mover) } : edited
+  if (!mover) return edited
+  const replaced = await replacedBefore(deps.nodes, { before: state, after: edited.state }, edits)
+  const moved = await moveAdded(deps, edited.state, replaced, mover)
+  return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
 }
 
 /** Finds the paths that one state renamed or deleted while the other wrote to them. Their join no longer shows that. */
@@ -55,7 +54,8 @@ async function strandedBetween(
   one: State,
   other: State,
   joined: State,
-): Promise<{ stranded: Stranded[]; outdated: Edit[] }> {
+): Promise<{ stranded: Stranded[]; outdated: Edit[]; replaced: Replaced[] }> {
+  const replaced: Replaced[] = []
   const stranded: Stranded[] = []
   const outdated: Edit[] = []
   const compare = async (above: string, [a, b, both]: (Directory | undefined)[]): Promise<void> => {
@@ -69,12 +69,14 @@ async function strandedBetween(
         if (found) stranded.push(found)
         for (const entry of [...outdatedIn(own, its), ...outdatedIn(its, own)])
           outdated.push({ path, before: tagAt(path, entry), now: undefined })
+        if (right.below?.items && left.past.length > 0) replaced.push(...(await replacedIn(nodes, path, own, its)))
+        if (left.below?.items && right.past.length > 0) replaced.push(...(await replacedIn(nodes, path, its, own)))
         if (left.below && right.below)
           await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below])
       }
   }
   await compare('', [one.top, other.top, joined.top])
-  return { stranded, outdated }
+  return { stranded, outdated, replaced }
 }
 
 const isAmong = (entries: readonly Entry[], { dot }: Entry): boolean => entries.some((one) => isSameDot(one.dot, dot))
@@ -162,8 +164,8 @@ async function moveAll(
     // Two machines could move such entries back and forth for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
     // To the user, a move to the trash is a deletion, and a concurrent edit wins over a deletion.
-    if (inTrash.test(to) && !inTrash.test(path)) continue
-    if (base && asBackup.test(`/${to}`) && !asBackup.test(`/${path}`)) continue
+    if (isIntoTrash(path, to)) continue
+    if (base && isToBackup(path, to)) continue
     const { live, below } = rows.get(path)!
     const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
     if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
@@ -171,6 +173,36 @@ async function moveAll(
       for await (const [end, row] of shownBelow(nodes, below)) move(path + end, to + end, row.live)
   }
   return edits.length === 0 ? state : (await editState(deps, state, edits, { ...mover(), isMover: true })).state
+}
+
+/** The state with the additions to replaced directories at those directories' new paths. */
+async function moveAdded(
+  deps: DirectoriesDeps,
+  state: State,
+  replaced: readonly Replaced[],
+  mover: () => Author,
+): Promise<State> {
+  const [removals, additions]: [Edit[], Edit[]] = [[], []]
+  for (const [{ path: directory, added }, target] of await newPathsOf(deps.nodes, state.top, replaced))
+    for (const [path, entries] of added) {
+      const to = target + path.slice(directory.length)
+      if (to.split('/').length > folderLimits.levelsMax) continue
+      for (const entry of entries) {
+        const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
+        removals.push({ path, before: tag, now: undefined })
+        // An equal entry at the new path cannot stand for this one, since another machine may be moving it away.
+        additions.push({
+          path: to,
+          before: undefined,
+          now: entry.item,
+          copyOfMs,
+          from: { path, tag },
+          isDistinct: true,
+        })
+      }
+    }
+  if (removals.length === 0) return state
+  return (await editState(deps, state, [...removals, ...additions], { ...mover(), isMover: true })).state
 }
 
 function tagAt(path: string, entry: Entry): string {

@@ -24,13 +24,14 @@ import { longNamesIn, pathFault } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { storedLongNames } from '../map/paths.ts'
 import { type Put, type PutOptions, putTagged } from '../map/put.ts'
+import { locateReplaced } from '../map/replaced-directories.ts'
 import { purgeState, type RestoreOptions, restoreState } from '../map/restore.ts'
 import { editAndFollow } from '../map/stranded.ts'
 import type { Directory, State, Version } from '../map/types.ts'
 import { ContentFetcher } from '../open/content-fetcher.ts'
 import { DiskProgress } from '../open/disk-progress.ts'
 import { type Cost, costOf } from '../open/storage-cost.ts'
-import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item } from '../types.ts'
+import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item, TaggedPath } from '../types.ts'
 import { type Changing, StateBlocks } from './blocks.ts'
 import type { StateDeps } from './deps.ts'
 import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
@@ -152,6 +153,10 @@ export class SharedState implements FolderState {
 
   locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
     return locateDirectories(this.nodes, this.#state.top, paths)
+  }
+
+  locateReplaced(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>> {
+    return locateReplaced(this.nodes, this.#state.top, directories)
   }
 
   /** Restores a path to a time, or deletes it if none is given. Returns the number of changed files. Throws FOLDER_PATH_UNKNOWN. */

@@ -77,6 +77,30 @@ for (const isRunning of [true, false])
       assert.equal(Object.keys(ben.tree).length, 3)
     })
 
+for (const restarts of [false, true])
+  for (const isEdited of [false, true])
+    test(`evicted files are deleted after renames of their directory (restarts: ${restarts}, edited: ${isEdited})`, async (context) => {
+      const world = await pair(context, { 'trip/a': 'a', 'trip/b': 'b', 'trip/c.pages/data': 'c' })
+      const { anna, ben, files, sync } = world
+      for (const path of ['trip/a', 'trip/c.pages']) {
+        files.delete(`/anna/${path}`)
+        anna.save(stubOf(path), 'stub')
+      }
+      await sync()
+      if (isEdited) ben.save('trip/a', 'ben')
+      anna.rename('trip', 'tour')
+      await sync()
+      anna.rename('tour', 'journey')
+      await sync()
+      if (restarts) await restartTwice(world)
+      assert.deepEqual(Object.keys(ben.tree).sort(), ['journey/a', 'journey/b', 'journey/c.pages/data'])
+      for (const path of ['journey/a', 'journey/c.pages']) files.delete(`/anna/${stubOf(path)}`)
+      await sync()
+      await restartTwice(world)
+      const expected = { 'journey/b': 'b', ...(isEdited && { 'journey/a': 'ben' }) }
+      assert.deepEqual([anna.tree, ben.tree, problemsOf(anna)], [expected, expected, []])
+    })
+
 /** A property list with the keys of a stub, for a file of 300 bytes. Python's plistlib wrote it. */
 const sizedStub = Buffer.from(
   'YnBsaXN0MDDTAQIDBAUGXxAYTlNVUkxGaWxlUmVzb3VyY2VUeXBlS2V5XxAQTlNVUkxGaWxlU2l6ZUtleVxOU1VSTE5hbWVLZXlfEBxOU1VSTEZpbGVSZXNvdXJjZVR5cGVSZWd1bGFyEQEsVWMuanBnCA8qPUppbAAAAAAAAAEBAAAAAAAAAAcAAAAAAAAAAAAAAAAAAABy',

@@ -151,7 +151,7 @@ for (const [way, steps, to, other] of [
     for (const step of steps) anna.rename(...step.split(' '))
     await sync()
     const moved = { [`${to}/a`]: 'ben', [`${to}/b`]: 'b', [`${to}/sub/c`]: 'c', [`${to}/sub/new`]: 'ben' }
-    assert.deepEqual(anna.tree, { ...rules, ...moved, [other]: 'd', 'y/new': 'ben' })
+    assert.deepEqual(anna.tree, { ...rules, ...moved, [other]: 'd', [`${to}/new`]: 'ben' })
     assert.deepEqual(ben.tree, { ...anna.tree, 'y/key': 'ben', [`${to}/sub/.env`]: 'ben' })
   })
 

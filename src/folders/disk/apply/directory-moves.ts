@@ -47,7 +47,7 @@ export class DirectoryMoves {
   async follow(parents: Pick<Parents, 'need'>, isUnderWay: (path: string) => boolean): Promise<void> {
     if (!this.#hasNewRemovals) return
     this.#hasNewRemovals = false
-    const moves = await this.#find()
+    const moves = await this.#corrected(await this.#find())
     for (const move of moves) {
       if (await this.#mustDivide(move)) {
         for (const inner of this.#subdirectories(move)) moves.push(inner)
@@ -99,6 +99,13 @@ export class DirectoryMoves {
       }
     }
     return Array.from(new Map([...merged, ...found]), ([from, to]) => ({ from, to }))
+  }
+
+  /** Prefers the map's target where the name changes, since one equal file may suggest an unrelated directory. */
+  async #corrected(moves: DirectoryMove[]): Promise<DirectoryMove[]> {
+    const doubtful = moves.filter(({ from, to }) => nameOf(from) !== nameOf(to)).map(({ from }) => from)
+    const places = doubtful.length > 0 ? await this.#deps.state.locateDirectories?.(doubtful) : undefined
+    return moves.map(({ from, to }) => ({ from, to: places?.get(from) ?? to })).filter(({ from, to }) => from !== to)
   }
 
   /** True if the target exists, as after the first part of a large rename, or if one commit would be too large. */

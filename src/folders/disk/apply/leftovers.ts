@@ -40,6 +40,8 @@ export class Leftovers {
   readonly #due = new Set<string>()
   /** For each examined leftover, the ignored paths that could not be moved to the directory's new path. */
   readonly #examined = new Map<string, string[]>()
+  /** The ignored paths that could not follow a replaced directory. */
+  readonly #leftBehind = new Set<string>()
 
   constructor(deps: LeftoversDeps) {
     this.#deps = deps
@@ -55,8 +57,13 @@ export class Leftovers {
   }
 
   get warnings(): Warning[] {
-    const paths = [...this.#examined.values()].flat().slice(0, diskLimits.problemsShown)
+    const paths = [...this.#examined.values(), ...this.#leftBehind].flat().slice(0, diskLimits.problemsShown)
     return paths.map((path) => ({ path, losses: ['left behind'] }))
+  }
+
+  /** Reports these paths until they vanish or the folder is closed. */
+  noteLeftBehind(paths: IteratorObject<string>): void {
+    for (const path of paths.take(diskLimits.problemsShown)) this.#leftBehind.add(path)
   }
 
   /** Schedules a directory without a version for `tidy`, unless it is non-empty and was already fully handled. */
@@ -96,6 +103,7 @@ export class Leftovers {
    */
   async tidy(makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, index, root, state, turns, inspector } = this.#deps
+    for (const path of this.#leftBehind) if (!(await root.has(path))) this.#leftBehind.delete(path)
     const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
     const due = [...this.#due].filter(isLeft).sort().reverse()
     this.#due.clear()
@@ -132,7 +140,7 @@ export class Leftovers {
       if (entry) {
         if (isUnversioned(entry) && !this.#examined.get(path)?.length) this.#due.add(path)
       } else if (exclusions.ignores(target, isFolder)) {
-        const isMoved = await this.#move(path, target, now, makeDirectory).catch(() => false)
+        const isMoved = await this.move(path, target, now, makeDirectory).catch(() => false)
         if (!isMoved) left.push(path)
       } else if (exclusions.ignores(path, isFolder)) left.push(path)
       else if (isFolder && !isMount && (await files.list(root.at(path)).catch(() => undefined))?.names.length) {
@@ -144,16 +152,26 @@ export class Leftovers {
     return left
   }
 
-  async #move(path: string, target: string, { kind }: FileStat, makeDirectory: MakeDirectory): Promise<boolean> {
+  /** Moves an ignored entry, unless that is unsafe or the target exists. */
+  async move(path: string, target: string, now: FileStat, makeDirectory: MakeDirectory): Promise<boolean> {
+    const { files, root } = this.#deps
+    const [from, to] = [root.at(path), root.at(target)]
+    if (!(await this.mayMove(path, target, now))) return false
+    await makeDirectory(parentOf(target))
+    return now.kind === 'folder'
+      ? !(await files.stat(to)) && (await files.rename(from, to))
+      : await files.move(from, to)
+  }
+
+  async mayMove(path: string, target: string, { kind }: FileStat): Promise<boolean> {
     const { files, root, home, exclusions } = this.#deps
-    const [from, to, database] = [root.at(path), root.at(target), databaseOf(path)]
+    const [from, database] = [root.at(path), databaseOf(path)]
     if (!exclusions.selected.has(parentOf(target)) || `${home}${sep}`.startsWith(`${from}${sep}`)) return false
     if (kind === 'file') {
       // A database must not be separated from its journal, and SQLite would go on making journals at the old path.
       const journals = await files.statAll([`${from}-wal`, `${from}-journal`])
       if (database !== undefined || journals.some(Boolean) || (await files.inUse([from])).size > 0) return false
     }
-    await makeDirectory(parentOf(target))
-    return kind === 'folder' ? !(await files.stat(to)) && (await files.rename(from, to)) : await files.move(from, to)
+    return true
   }
 }

@@ -25,6 +25,7 @@ import { Downloader, type DownloaderDeps } from './downloader.ts'
 import { Parents } from './parents.ts'
 import { nameTaken } from './placer.ts'
 import { Postponed } from './postponed.ts'
+import { ReplacedDirectories } from './replaced-directories.ts'
 import { isSmall, pullSmallFiles, type SmallWanted } from './small-files.ts'
 
 export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps {
@@ -53,6 +54,7 @@ export class Puller implements AsyncDisposable {
   readonly #postponed: Postponed
   readonly #parents: Parents
   readonly #downloader: Downloader
+  readonly #replacedDirectories: ReplacedDirectories
   readonly directoryMoves: DirectoryMoves
   /** A write has found the disk full since space was last made. */
   #needsSpace = false
@@ -62,6 +64,7 @@ export class Puller implements AsyncDisposable {
     this.#postponed = new Postponed(deps.clock, (path) => deps.index.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
     this.#downloader = new Downloader(deps)
+    this.#replacedDirectories = new ReplacedDirectories({ ...deps, parents: this.#parents })
     this.directoryMoves = new DirectoryMoves(deps)
     deps.index.onWrite((change) => {
       if ('done' in change) this.#postponed.delete(change.done)
@@ -161,7 +164,9 @@ export class Puller implements AsyncDisposable {
       return false
     }
     await this.#checkInUse()
+    await this.#deps.stubs.follow()
     await this.directoryMoves.follow(this.#parents, (path) => this.#underWay.has(path))
+    await this.#replacedDirectories.follow({ signal })
     // Removals come first, because they free space and names.
     let hasRemoved = false
     for (const removals of groupsOf(index.queuedRemovals().filter(isDue), folderLimits.smallEditsAtOnce)) {

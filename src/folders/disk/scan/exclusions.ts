@@ -15,7 +15,7 @@ import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
 import { ignoring, rulesText } from '../../ignore/left-out.ts'
-import type { MovedPaths } from '../../ignore/moved-paths.ts'
+import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
 import { SystemFiles } from '../../ignore/system-files.ts'
@@ -86,7 +86,7 @@ export class Exclusions {
 
   get warnings(): Warning[] {
     const moved = Array.from(
-      this.#moved.paths.take(diskLimits.problemsShown),
+      this.#moved.paths.filter((path) => !this.#ignores(path, true)).take(diskLimits.problemsShown),
       (path): Warning => ({ path, losses: ['ignored before'] }),
     )
     return this.#text?.includes('\0') ? [{ path: syncthingRulesName, losses: ['syncthing rules'] }, ...moved] : moved
@@ -132,6 +132,12 @@ export class Exclusions {
     await this.#deps.index.write([{ rules: 'moved' }])
     await this.#forget()
     return true
+  }
+
+  /** Keeps paths that could not follow their directory to `origin` ignored, if the next rules match only there. */
+  async keepLeftBehind(all: readonly MovedPath[]): Promise<void> {
+    if (this.#moved.mayApply)
+      await this.#moved.update(all.filter(({ origin, isFolder }) => this.#ignores(origin, isFolder)))
   }
 
   /** True if the rules have changed since the disk was last compared with the whole state, even across a restart. */

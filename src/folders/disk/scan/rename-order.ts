@@ -27,10 +27,12 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
   const [gone, added]: [string[], string[]] = [[], []]
   const indexed = new Map<string, FileStat>()
   const departed = new Set<string>()
+  const replacements = new Replacements()
   async function* sift(): AsyncGenerator<string> {
     for await (const [path, now] of statsOf(deps, [...indexed.keys()])) {
       const before = indexed.get(path)!
-      if (now?.kind === before.kind) yield path
+      replacements.note(before, now)
+      if (now?.kind === before.kind) yield* replacements.pass(path)
       else {
         gone.push(path)
         if (gone.length <= diskLimits.originsKept) for (const key of keysOf(before)) departed.add(key)
@@ -39,16 +41,20 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
     indexed.clear()
   }
   async function* rest(): AsyncGenerator<Ordered> {
-    if (gone.length > 0 || indexed.size + added.length > folderLimits.editsAtOnce) yield* sift()
+    if (gone.length > 0 || replacements.isHolding || indexed.size + added.length > folderLimits.editsAtOnce)
+      yield* sift()
     yield* indexed.keys()
     indexed.clear()
     if (gone.length > diskLimits.originsKept && added.length > 0) {
       departed.clear()
+      yield* replacements.release()
       return yield* inParts(deps, gone.splice(0), added.splice(0))
     }
-    const moved = await arrivalsAmong(deps, added, departed)
+    const moved = await arrivalsAmong(deps, added, departed, replacements)
     departed.clear()
-    if (moved.size > 0) yield [...gone.splice(0), ...moved]
+    const { hasMove } = replacements
+    if (!hasMove) yield* replacements.release()
+    if (hasMove || moved.size > 0) yield [...replacements.release(), ...gone.splice(0), ...moved]
     yield* gone.splice(0)
     yield* added.splice(0).filter((path) => !moved.has(path))
   }
@@ -62,6 +68,46 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
   yield* rest()
 }
 
+/**
+ * Holds back the paths at which one directory has replaced another, since they may be part of a rename. The changed paths
+ * after them are held too: a moved directory may have brought an ignored file to one, which must not be read before the move is known.
+ */
+class Replacements {
+  readonly #held: string[] = []
+  /** The fingerprints of the directories that have left a path, and of those that have come to one. */
+  readonly #left = new Set<string>()
+  readonly #come = new Set<string>()
+  /** Both fingerprints of each replacement. */
+  readonly #involved = new Set<string>()
+
+  get isHolding(): boolean {
+    return this.#involved.size > 0
+  }
+
+  /** False if the directories were only made again, as by restoring a backup. */
+  get hasMove(): boolean {
+    return this.#involved.values().some((one) => this.#left.has(one) && this.#come.has(one))
+  }
+
+  note(before: FileStat | undefined, now: FileStat | undefined): void {
+    if (now?.isFingerprintWeak || before?.fingerprint === now?.fingerprint) return
+    if (before?.kind === 'folder') this.#left.add(before.fingerprint)
+    if (now?.kind === 'folder') this.#come.add(now.fingerprint)
+    if (before?.kind === 'folder' && now?.kind === 'folder') this.#involved.add(before.fingerprint).add(now.fingerprint)
+  }
+
+  /** Takes a changed path, and returns the paths to process now. */
+  pass(path: string): string[] {
+    if (!this.isHolding) return [path]
+    return this.#held.push(path) < diskLimits.originsKept ? [] : this.release()
+  }
+
+  release(): string[] {
+    for (const all of [this.#left, this.#come, this.#involved]) all.clear()
+    return this.#held.splice(0)
+  }
+}
+
 async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGenerator<Ordered> {
   const parts = new RenameParts()
   for await (const [path, now] of statsOf(deps, added)) parts.addNew(path, now)
@@ -71,20 +117,22 @@ async function* inParts(deps: Deps, gone: string[], added: string[]): AsyncGener
   yield* parts.unmatched
 }
 
-/** The added files that match a vanished file, plus all new directories. Empty if no file matches. */
+/** The added files that match a vanished file, plus all new directories. Empty if nothing was moved. */
 async function arrivalsAmong(
   deps: Deps,
   added: readonly string[],
   departed: ReadonlySet<string>,
+  replacements: Replacements,
 ): Promise<Set<string>> {
   const found = new Set<string>()
   let hasFile = false
-  for await (const [path, now] of statsOf(deps, departed.size > 0 ? added : [])) {
+  for await (const [path, now] of statsOf(deps, departed.size > 0 || replacements.isHolding ? added : [])) {
+    replacements.note(undefined, now)
     const isMoved = now !== undefined && now.kind !== 'folder' && keysOf(now).some((key) => departed.has(key))
     if (isMoved || now?.kind === 'folder') found.add(path)
     hasFile ||= isMoved
   }
-  return hasFile ? found : new Set()
+  return hasFile || replacements.hasMove ? found : new Set()
 }
 
 async function* statsOf(

@@ -31,6 +31,7 @@ import type { Origins } from './origins.ts'
 import { mayCommitSoon, type Read, readChanged } from './read-items.ts'
 import { inRenameOrder } from './rename-order.ts'
 import type { Origin } from './renames.ts'
+import { enclosingDirectories, replacedAmong } from './replaced-directories.ts'
 import { groupsOf, hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
 export interface ScannerDeps extends DiskParts {
@@ -300,10 +301,11 @@ export class Scanner {
     const renamed = await this.#deps.origins.renames.claim(read)
     const suspects = await suspectsAmong(this.#deps.inspector, read, renamed)
     const rotten: Read[] = []
+    const replaced = this.#replacedAmong(read, renamed)
     for (const one of this.#withoutHeld(await this.#withoutMovedIgnores(read, renamed), changes)) {
       const { inspected, item } = one
       const { path, entry } = inspected
-      if (item && entry?.tag !== undefined && isSameItem(entry.item, item)) {
+      if (item && entry?.tag !== undefined && isSameItem(entry.item, item) && !replaced.has(path)) {
         changes.push({ entry: this.#entryOf(one, entry, statAtMs) })
         continue
       }
@@ -327,7 +329,7 @@ export class Scanner {
       } else differing.push(one)
     }
     const edited = await this.#screen({ read, differing, renamed }, changes)
-    const edits = [...this.#editsOf(edited, renamed), ...(await this.#editsBeside(edited, renamed))]
+    const edits = [...this.#editsOf(edited, { read, renamed, replaced }), ...(await this.#editsBeside(edited, renamed))]
     // Paths that seemed deleted may be on a disk that was just unmounted.
     await root.require()
     this.reported += edits.length
@@ -379,8 +381,19 @@ export class Scanner {
       await this.#deps.index.write(some)
   }
 
+  /** The replaced directories that need new versions. A shared parent stays, with the contents that this disk lacks. */
+  #replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
+    const { mode, exclusions } = this.#deps
+    const all = mode === 'receive' ? [] : [...replacedAmong(read, renamed)]
+    return new Set(all.filter((path) => exclusions.tracked.relation(path) === 'selected'))
+  }
+
   /** One edit for each path, in order, followed by the deletions of the old names of shared parents. */
-  #editsOf(edited: readonly Read[], renamed: ReadonlyMap<string, Origin>): Edit[] {
+  #editsOf(
+    edited: readonly Read[],
+    { read, renamed, replaced }: { read: Read[]; renamed: ReadonlyMap<string, Origin>; replaced: ReadonlySet<string> },
+  ): Edit[] {
+    const enclosing = enclosingDirectories(this.#deps.index, read)
     const parents: Edit[] = []
     const edits = edited.map(({ inspected, item }): Edit => {
       const old = renamed.get(inspected.path)?.entry
@@ -390,7 +403,9 @@ export class Scanner {
       const before = item?.type !== 'folder' && this.#isSharedParent(inspected) ? undefined : inspected.entry?.tag
       const isCopy = !old && isOwnConflictCopy(inspected, this.#deps.writer)
       const copyOfMs = isCopy ? Math.max(0, Math.round(this.#deps.clock.nowMs())) : undefined
-      return { path: inspected.path, before, now: item, copyOfMs, from: old && { path: old.path, tag: old.tag! } }
+      const [{ path, entry }, from] = [inspected, old && { path: old.path, tag: old.tag! }]
+      const within = entry ? undefined : enclosing(path)
+      return { path, before, now: item, copyOfMs, from, within, isDistinct: replaced.has(path) }
     })
     return [...edits, ...parents]
   }

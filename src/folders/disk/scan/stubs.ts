@@ -3,12 +3,14 @@
 // the deletion would remove all its copies. fs/inspector.ts protects files whose stubs have not moved.
 
 import type { Clock } from '../../../base/clock.ts'
+import type { Turns } from '../../../base/turns.ts'
 import { evictedBy, evictedSize, stubBytesMax } from '../../../content/files/system/placeholders.ts'
 import type { Warning } from '../../types.ts'
+import { isSameItem } from '../decide.ts'
 import type { Inspected } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { type FileIndex, nameOf, parentOf } from '../index/file-index.ts'
+import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { type Reports, ScanFindings } from '../reports.ts'
 import type { Storage } from '../storage.ts'
@@ -22,6 +24,7 @@ interface StubsDeps {
   exclusions: Exclusions
   storage: Storage
   clock: Clock
+  turns: Turns
 }
 
 /** Names such as IMG_0001.jpg repeat, so only a stub that has just appeared is taken for a moved one. */
@@ -127,6 +130,43 @@ export class Stubs {
       if (stub && each.entry) this.#link(each.path, stub)
       return !stub
     })
+  }
+
+  /**
+   * Indexes evicted files at their new paths, once the folder has moved them to where their stubs are. Without an entry there, deleting
+   * the stub would only let the queued file be written. Call it before queued removals are applied.
+   */
+  async follow(): Promise<void> {
+    const { index, reports, turns } = this.#deps
+    if (!this.#moved.values().some((path) => index.wanted(path))) return
+    await turns.run(async () => {
+      const places = new Map(this.unindexed.entries().map(([path, { inode }]) => [inode, path]))
+      places.delete(undefined)
+      const moved = new Map<string, IndexEntry>()
+      for (const entry of [...this.#moved].sort().flatMap((path) => this.#movedEntry(path, places) ?? []))
+        if (moved.has(parentOf(entry.path)) || index.get(parentOf(entry.path))) moved.set(entry.path, entry)
+      if (moved.size === 0) return
+      await index.write([...moved.values()].flatMap((entry) => [{ entry }, { done: entry.path }]))
+      for (const [inode, path] of places.entries().filter(([, path]) => moved.has(path))) {
+        this.#link(path, { inode })
+        this.unindexed.delete(path)
+        reports.problems.delete(path)
+      }
+      await this.save()
+    })
+  }
+
+  /** The new entry of a path that is queued for removal, if the same item is queued where its stub is. */
+  #movedEntry(from: string, places: ReadonlyMap<Stub['inode'], string>): IndexEntry | undefined {
+    const { index } = this.#deps
+    const [entry, removal, inode] = [index.get(from), index.wanted(from), this.#indexed.get(from)]
+    if (!entry || !removal || removal.item || !places.has(inode)) return undefined
+    // The contents of a package share its stub.
+    let evicted = from
+    while (this.#indexed.get(parentOf(evicted)) === inode) evicted = parentOf(evicted)
+    const path = places.get(inode) + from.slice(evicted.length)
+    const { item, tag } = index.wanted(path) ?? {}
+    return item && isSameItem(entry.item, item) && !index.get(path) ? { ...entry, path, tag } : undefined
   }
 
   #link(path: string, { inode }: Pick<Stub, 'inode'>): void {

@@ -1,0 +1,133 @@
+// Moves the ignored files of a directory that another machine has moved and replaced (map/replaced-directories.ts). The local
+// directory stays and becomes the replacement, so there is only one attempt: later files in it belong to the replacement.
+import type { Abortable } from '../../../base/abort.ts'
+import { evictedBy } from '../../../content/files/system/placeholders.ts'
+import { isTemporary } from '../../../content/files/write/temporary.ts'
+import type { Wanted } from '../../types.ts'
+import { isInaccessible, pathIn } from '../fs/inspector.ts'
+import type { FileStat } from '../fs/user-files.ts'
+import type { DiskParts } from '../parts.ts'
+import { splitTag } from '../unicode/twin-tags.ts'
+import { isAsidePath } from './aside-places.ts'
+import type { Parents } from './parents.ts'
+import type { Placer } from './placer.ts'
+
+interface Deps extends DiskParts {
+  placer: Pick<Placer, 'place'>
+  parents: Pick<Parents, 'need'>
+}
+
+interface Plan {
+  /** By the present paths of ignored entries. */
+  moves: Map<string, { target: string; now: FileStat }>
+  /** The unshared directories that contain them, deepest first. */
+  directories: string[]
+}
+
+export class ReplacedDirectories {
+  readonly #deps: Deps
+  /** Indexed directories for which another version has been queued. */
+  readonly #due = new Set<string>()
+  #hasReadQueue: boolean
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+    deps.index.onWrite((change) => {
+      if ('wanted' in change) this.#note(change.wanted)
+    })
+    this.#hasReadQueue = deps.index.missing.others === 0
+  }
+
+  #note({ path, item }: Wanted): void {
+    if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
+  }
+
+  /** Call it before queued directories are written, which drops the versions that they had. */
+  async follow(options: Abortable): Promise<void> {
+    const { index, exclusions, inspector, placer } = this.#deps
+    if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#note(wanted)
+    this.#hasReadQueue = true
+    if (this.#due.size === 0) return
+    const places = await this.#locate([...this.#due])
+    // A rule that names a directory may have been updated together with its move.
+    if (places.size > 0) await exclusions.read(options)
+    const inspected = await inspector.at([...places.keys()])
+    this.#due.clear()
+    const [plan, versions]: [Plan, Wanted[]] = [{ moves: new Map(), directories: [] }, []]
+    for (const each of inspected) {
+      const wanted = index.wanted(each.path)
+      if (isInaccessible(each) || wanted?.item?.type !== 'folder') continue
+      if (!each.now || each.now.fingerprint !== each.entry?.stat.fingerprint) continue
+      await this.#addTo(plan, each.path, places.get(each.path)!)
+      versions.push(wanted)
+    }
+    if (plan.moves.size === 0) return
+    // Record all new versions first. A second attempt, as after a crash, would move the files of a swap back.
+    const recorded = await Promise.allSettled(versions.map((wanted) => placer.place(wanted)))
+    if (recorded.every(({ status }) => status === 'fulfilled')) await this.#carryOut(plan)
+    this.#deps.leftovers.noteLeftBehind(plan.moves.keys())
+    await exclusions.keepLeftBehind(
+      Array.from(plan.moves, ([path, { target, now }]) => ({ path, origin: target, isFolder: now.kind === 'folder' })),
+    )
+  }
+
+  async #locate(paths: readonly string[]): Promise<Map<string, string>> {
+    const { index, state, spellings } = this.#deps
+    const stored = paths.flatMap((local) => {
+      const tag = index.get(local)?.tag
+      return tag === undefined ? [] : [{ local, ...splitTag(local, tag)[0]! }]
+    })
+    const places = await state.locateReplaced?.(stored)
+    return new Map(
+      stored.flatMap(({ local, path }) => (places?.has(path) ? [[local, spellings.local(places.get(path)!)]] : [])),
+    )
+  }
+
+  /** Plans the moves of the ignored entries of `from`; true if it has any. */
+  async #addTo(plan: Plan, from: string, to: string): Promise<boolean> {
+    const { index, inspector, exclusions } = this.#deps
+    const { names } = await inspector.list(from).catch(() => ({ names: [] }))
+    const paths = names
+      .map((name) => pathIn(from, name))
+      .filter((path) => !index.get(path) && !isTemporary(path) && !isAsidePath(path) && !evictedBy(path))
+    const { size } = plan.moves
+    for (const each of await inspector.at(paths)) {
+      if (isInaccessible(each) || !each.now || each.isMount) continue
+      const { path, now } = each
+      const target = to + path.slice(from.length)
+      if (exclusions.ignores(path, now.kind === 'folder')) plan.moves.set(path, { target, now })
+      else if (now.kind === 'folder' && (await this.#addTo(plan, path, target))) plan.directories.push(path)
+    }
+    return plan.moves.size > size
+  }
+
+  /** Removes the moves that succeed from the plan. */
+  async #carryOut({ moves, directories }: Plan): Promise<void> {
+    const { files, index, root } = this.#deps
+    const tried = new Set<string>()
+    const attempt = async (path: string): Promise<void> => {
+      if (tried.has(path) || !moves.has(path)) return
+      tried.add(path)
+      // In a chain of renames, the target has to be vacated first.
+      await attempt(moves.get(path)!.target)
+      for (const moved of await this.#move(path, moves).catch(() => [])) moves.delete(moved)
+    }
+    for (const path of moves.keys()) await attempt(path)
+    for (const path of directories) if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
+  }
+
+  /** Returns the paths whose entries it has moved: two if they have changed places. */
+  async #move(path: string, moves: Plan['moves']): Promise<string[]> {
+    const { files, root, exclusions, leftovers, parents } = this.#deps
+    const move = moves.get(path)
+    if (!move || !exclusions.ignores(move.target, move.now.kind === 'folder')) return []
+    const [{ target, now }, back] = [move, moves.get(move.target)]
+    if (back?.target !== path)
+      return (await leftovers.move(path, target, now, (one) => parents.need(one))) ? [path] : []
+    const mayExchange =
+      exclusions.ignores(path, back.now.kind === 'folder') &&
+      (await leftovers.mayMove(path, target, now)) &&
+      (await leftovers.mayMove(target, path, back.now))
+    return mayExchange && (await files.exchange(root.at(path), root.at(target))) ? [path, target] : []
+  }
+}

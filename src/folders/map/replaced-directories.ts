@@ -1,0 +1,111 @@
+// A replaced directory was moved, and another directory has taken its path, as in a swap. The path then has the contents of
+// both, so only entries that were provably added to the moved directory follow it: their writer still had its version.
+import type { Edit, TaggedPath } from '../types.ts'
+import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
+import type { Nodes } from './nodes.ts'
+import { rowsAt } from './paths.ts'
+import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded } from './renames.ts'
+import { parseTag } from './tags.ts'
+import type { Directory, Entry, Row, State } from './types.ts'
+
+type Departure = Pick<Stranded, 'path' | 'by' | 'atMs'>
+
+export interface Replaced extends Departure {
+  /** The entries that were added to the directory without knowledge of its move, by their full paths. */
+  added: Map<string, readonly Entry[]>
+}
+
+/** The write that moved or deleted the directory with these dots, if another directory has its path now. */
+function departureFrom(path: string, row: Row | undefined, dots: ReadonlySet<string>): Departure | undefined {
+  const isMeant = ({ dot, item }: Entry): boolean => item.type === 'folder' && dots.has(keyOfDot(dot))
+  if (!row?.live.some(({ item }) => item.type === 'folder') || row.live.some(isMeant)) return undefined
+  const version = row.past.find(isMeant)
+  const departure = version && departureOf(row, lastOf(row, version))
+  return departure && { path, ...departure }
+}
+
+async function departuresOf(
+  nodes: Nodes,
+  top: Directory | undefined,
+  all: readonly TaggedPath[],
+): Promise<Departure[]> {
+  const rows = await rowsAt(nodes, top, new Set(all.map(({ path }) => path)))
+  return all.flatMap(({ path, tag }) => departureFrom(path, rows.get(path), parseTag(tag).dots) ?? [])
+}
+
+/** The new paths of replaced directories. If one became trash or a backup, its replacement continues it, and it is left out. */
+export async function newPathsOf<T extends Departure>(
+  nodes: Nodes,
+  top: Directory | undefined,
+  departures: readonly T[],
+): Promise<[T, string][]> {
+  return [...(await destinationsOf(nodes, top, departures))]
+    .filter(([, { found }]) => found.item.type === 'folder')
+    .map(([departure, { path }]): [T, string] => [departure, path])
+    .filter(([{ path }, to]) => to !== path && !isIntoTrash(path, to) && !isWithinBackup(path, to))
+}
+
+function isWithinBackup(from: string, to: string): boolean {
+  const kept = new Set(from.split('/'))
+  return to.split('/').some((name) => !kept.has(name) && isToBackup('', name))
+}
+
+/** The new paths of those of a disk's directories that have been replaced, by their old paths. */
+export async function locateReplaced(
+  nodes: Nodes,
+  top: Directory | undefined,
+  directories: readonly TaggedPath[],
+): Promise<Map<string, string>> {
+  const found = await newPathsOf(nodes, top, await departuresOf(nodes, top, directories))
+  return new Map(found.map(([{ path }, to]) => [path, to]))
+}
+
+/**
+ * Finds the editor's additions to a directory that the renamer has replaced. A state that has moved them knows of the
+ * rename, and so is never the editor again: entries cannot move back and forth between swapped directories.
+ */
+export async function replacedIn(nodes: Nodes, path: string, renamer: Side, editor: Side): Promise<Replaced[]> {
+  const departure = departureFrom(path, renamer.row, new Set(editor.row.live.map(({ dot }) => keyOfDot(dot))))
+  if (!departure || hasSeen(editor.vector, departure.by)) return []
+  const added: Replaced['added'] = new Map()
+  const search = async (above: string, known: Directory | undefined, edited: Directory | undefined): Promise<void> => {
+    for await (const some of edited?.items ? nodes.differences(known?.names, edited.names) : [])
+      for (const [name, other, row] of some) {
+        if (!row || !isAddition(row, other, renamer)) continue
+        if (row.live.length > 0) added.set(`${above}/${name}`, row.live)
+        await search(`${above}/${name}`, other?.below, row.below)
+      }
+  }
+  await search(path, renamer.row.below, editor.row.below)
+  return added.size > 0 ? [{ ...departure, added }] : []
+}
+
+/** False for files and directories that the renamer has had. They may have stayed, and otherwise have links of their own. */
+function isAddition({ live, past }: Row, other: Row | undefined, { vector }: Side): boolean {
+  if (live.length === 0) return other === undefined
+  const isKnown = ({ dot, item }: Entry): boolean =>
+    hasSeen(vector, dot) ||
+    (item.type !== 'folder' && other?.live.some((one) => isSameContent(one.item, item)) === true)
+  return !live.some(isKnown) && !past.some(({ dot, by }) => hasSeen(vector, dot) && !(by && hasSeen(vector, by)))
+}
+
+/** Finds what `edits` added to directories that the state `before` had replaced already, but their disk had not. */
+export async function replacedBefore(
+  nodes: Nodes,
+  { before, after }: { before: State; after: State },
+  edits: readonly Edit[],
+): Promise<Replaced[]> {
+  const additions = edits.filter(({ path, within }) => within && path.startsWith(`${within.path}/`))
+  if (additions.length === 0) return []
+  const byDirectory = Map.groupBy(additions, ({ within }) => within!.path)
+  const directories = Array.from(byDirectory.values(), ([first]) => first!.within!)
+  const replaced: Replaced[] = []
+  for (const departure of await departuresOf(nodes, before.top, directories)) {
+    const paths = byDirectory.get(departure.path)!.map(({ path }) => path)
+    const added: Replaced['added'] = new Map()
+    const isNew = ({ dot }: Entry): boolean => !hasSeen(before.vector, dot)
+    for (const [path, { live }] of await rowsAt(nodes, after.top, paths)) added.set(path, live.filter(isNew))
+    replaced.push({ ...departure, added })
+  }
+  return replaced
+}
