@@ -42,6 +42,14 @@ const finding = object({
 })
 export type RiskFinding = TypeOf<typeof finding>
 
+const folder = object({
+  name: text(),
+  private: flag(),
+  holders: list(text(), 'the surviving machines that have a proven copy of some or all of its data'),
+  complete: flag('together they have all data that is stored for it; `findings` lists what would be lost even so'),
+})
+export type RiskFolder = TypeOf<typeof folder>
+
 const report = object({
   peerId: text<PeerId>('for a zone, one of its machines'),
   machine: optional(text('machine name')),
@@ -51,6 +59,7 @@ const report = object({
   at: text('ISO 8601: when the check began'),
   verdict: word(['loss', 'unknown', 'access', 'nothing'], 'the highest severity among the findings'),
   findings: list(finding, 'the most severe first'),
+  folders: optional(list(folder, 'the checked folders that this machine can read')),
   checked: object({ folders: count(), pins: count(), names: count() }),
   itemsMax: count('the most items that a finding names'),
   proofAgeMs: count('a copy counts for this long after its last audit'),

@@ -73,3 +73,9 @@ export function exposureOfState(
   }
   return exposureOfCopies(evidence, check)
 }
+
+/** The members that would survive the assumed loss, answer now, and have a proven copy of a group. */
+export function survivorsOf({ report }: GroupState, { targets, silent, isMember }: Check): PeerId[] {
+  const proven = report?.holders.filter(({ state }) => state === 'held') ?? []
+  return proven.map(({ peer }) => peer).filter((peer) => isMember(peer) && !targets.has(peer) && !silent.has(peer))
+}

@@ -1,7 +1,7 @@
 // The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
 // reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
 
-import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
+import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -22,7 +22,7 @@ import { findingsOf } from '../findings/list.ts'
 import { exclusionOf } from '../problems/evidence.ts'
 import type { SafetyFacts } from '../safety.ts'
 import { absentHeirs, conclude, exposureOfRecord, findingOf, RiskTally, repeats, untracked } from './decide.ts'
-import { type Check, exposureOfState, recordsBelow, statesOf, wantedPin } from './evidence.ts'
+import { type Check, exposureOfState, recordsBelow, statesOf, survivorsOf, wantedPin } from './evidence.ts'
 import { type Exposure, levels, worstOf } from './exposure.ts'
 import { contentRisk, type FolderCheck, scanRisk } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
@@ -35,6 +35,8 @@ type Circle = Pick<Components, 'records' | 'pins'>
 /** The groups of one folder. */
 interface GroupSet extends Exposure {
   exposedBytes: number
+  /** For each group that has blocks, the surviving machines with a proven copy. */
+  survivors: PeerId[][]
 }
 
 interface Section {
@@ -119,6 +121,7 @@ export async function riskReport(
     ...(zone === undefined
       ? { machine: names.get(target) }
       : { zone, machines: peers.map((peer) => names.get(peer) ?? peer) }),
+    folders: folders.sources,
     checked: { folders: folders.checked, pins: pinned.checked, names: named.checked },
     itemsMax: riskLimits.itemsMax,
     proofAgeMs: times.proofCountsMs,
@@ -200,12 +203,17 @@ async function folderSets(
   for (const [id, groups] of Map.groupBy(states, ({ key }) => setOfKey(key))) {
     const judged = groups.map((state) => ({ ...exposureOfState(state, check), bytes: state.pin?.sizeBytes ?? 0 }))
     const exposedBytes = judged.reduce((sum, { level, bytes }) => sum + (level === levels.proven ? 0 : bytes), 0)
-    sets.set(id, { ...worstOf(judged), exposedBytes })
+    const survivors = groups.filter(({ pin }) => pin?.group.blocks !== 0).map((state) => survivorsOf(state, check))
+    sets.set(id, { ...worstOf(judged), exposedBytes, survivors })
   }
   return sets
 }
 
-async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: FolderCheck): Promise<Section> {
+async function folderRisk(
+  online: Online,
+  sets: Map<string, GroupSet>,
+  check: FolderCheck,
+): Promise<Section & { sources: RiskFolder[] }> {
   const { components } = online
   const { ledger } = components
   const all = await foldersOf(online, check)
@@ -243,7 +251,23 @@ async function folderRisk(online: Online, sets: Map<string, GroupSet>, check: Fo
     encrypted.add(set, undefined, set.exposedBytes)
     findings.push(...(await readerRisk(id)))
   }
-  return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings] }
+  const sources = all.filter(({ open }) => open?.access !== 'none').map((folder) => sourcesOf(online, folder, sets))
+  return { checked: all.length + sealed.length, findings: [...findings, ...encrypted.findings], sources }
+}
+
+/** The machines from which a folder could be restored. */
+function sourcesOf(
+  { components: { ledger }, machines }: Online,
+  { name, ids }: { name: string; ids: readonly string[] },
+  sets: Map<string, GroupSet>,
+): RiskFolder {
+  const groups = ids.flatMap((id) => sets.get(id)?.survivors ?? [])
+  return {
+    name,
+    private: ids.some((id) => ledger.state.folders.has(id)),
+    holders: Array.from(new Set(groups.flat()), (peer) => machines.names.get(peer) ?? peer).sort(),
+    complete: groups.length > 0 && groups.every(({ length }) => length > 0),
+  }
 }
 
 /** The machines that would survive, if all of them are storage machines. */
