@@ -48,7 +48,7 @@ export function DeviceDoor({ refusal }) {
       ${
         title
           ? html`<p class="quiet">
-              For a new code, open Devices in the page on the machine that runs potluck, or run <code>potluck ui --pair</code> there.
+              For a new code, open Phones in the page on the machine that runs potluck, or run <code>potluck ui --pair</code> there.
             </p>`
           : html`<button class="main" onClick=${() => location.reload()}>Try again</button>`
       }

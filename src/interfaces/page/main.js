@@ -30,7 +30,7 @@ const allViews = [
   { name: 'folders', title: 'Folders', icon: 'folder', View: Folders, isForDevices: true },
   { name: 'links', title: 'Links', icon: 'link', View: Links },
   { name: 'machines', title: 'Machines', icon: 'machine', View: Machines },
-  { name: 'devices', title: 'Devices', icon: 'phone', View: Devices },
+  { name: 'devices', title: 'Phones', icon: 'phone', View: Devices },
   { name: 'activity', title: 'Activity', icon: 'activity', View: Activity },
   { name: 'search', title: 'Search', icon: 'search', View: Search, isForDevices: true },
   { name: 'settings', title: 'Settings', icon: 'settings', View: Settings, isBesideBrand: true },
@@ -58,7 +58,7 @@ const SignedOut = ({ refusal }) => html`
     <img src="/page/icon.svg" alt="" width="56" height="56" />
     <h1>This page is private</h1>
     <p>${refusal ?? 'This browser is not signed in, or its session has expired.'}</p>
-    <p>Type <code>potluck ui</code> in a terminal on this machine, and it opens here.</p>
+    <p>To sign in, run <code>potluck ui</code> in a terminal on the machine that runs potluck.</p>
   </main>
 `
 
@@ -79,7 +79,7 @@ for (const type of ['dragover', 'drop'])
 async function enterOwner() {
   const refusal = await enter().then(
     () => undefined,
-    () => 'This link was used before, or is too old.',
+    () => 'This link was already used, or has expired.',
   )
   return { isIn: pass() !== '', refusal }
 }

@@ -2,9 +2,11 @@
 import { to } from './place.js'
 import { counted, sizeText } from './words.js'
 
+const seeMachines = ['See the machines', to('machines')]
+
 const withoutReaders = {
-  loss: 'No printed key or recovery kit would bring it back.',
-  access: 'Its recovery key is the only way back.',
+  loss: 'No recovery kit or key would restore it.',
+  access: 'Only its recovery key can restore it.',
   unknown: 'If they are lost too, only its recovery key brings it back.',
 }
 
@@ -34,7 +36,9 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
   const amount = (/** @type {string} */ word) => `${counted(count, word)}${bytes > 0 ? ` (${sizeText(bytes)})` : ''}`
   const lack = `with no ${severity === 'loss' ? '' : 'proven '}copy ${elsewhere}`
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
-  const remedy = hasCandidate ? { link: ['See the machines', to('machines')] } : addOne
+  const isPlain = folder !== undefined && obstacles.some(({ reason }) => reason === 'plain')
+  const link = isPlain ? [`Make ${folder} private …`, to('home', 'private', folder)] : seeMachines
+  const remedy = hasCandidate ? { link } : addOne
   const open = folder === undefined ? {} : { link: ['Open the folder', to('folders', folder)] }
   const descriptions = {
     files: unreadable
@@ -73,23 +77,23 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
       advice: 'They are never sent. Copy these files into a folder that sends.',
       ...open,
     },
-    records: { title: `${amount('record')} locating folders and pins may be lost`, ...addOne },
+    records: { title: 'The list of where your data is stored may be lost', ...addOne },
     soleReader: {
       title:
         severity === 'unknown'
           ? 'No other reader of this private folder is online'
           : `No ${isZone ? 'machine in another zone' : 'other machine'} can read this private folder`,
       advice: kits
-        ? `The recovery kit ${kits.join(' or ')} brings it back. Store its page in another place.`
+        ? `The recovery kit ${kits.join(' or ')} brings it back. Keep the printed kit outside your house.`
         : `${withoutReaders[severity]} Store the key away from the machine, or grant another machine access.`,
-      ...open,
+      ...(severity === 'loss' ? { link: ['Print a recovery kit', to('home', 'kits')] } : open),
     },
     soleAdmin: soleAdmin(severity, isZone),
     unchecked: { title: 'Not everything could be checked' },
     remote: {
       title: isZone
-        ? 'The disks and private folders of other machines there are not known to be safe'
-        : 'Its disks and its private folders cannot be checked from here',
+        ? 'Other machines in the house may have more data that would be lost'
+        : 'That machine’s disks and private folders cannot be checked from here',
       ...(obstacles.length === 0 && { advice: `Open this view on ${isZone ? 'one of them' : 'that machine'}.` }),
     },
   }
@@ -103,9 +107,13 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
 function soleAdmin(severity, isZone) {
   return {
     title:
-      severity === 'unknown' ? 'No other admin is online' : isZone ? 'All admins are there' : 'It is the only admin',
+      severity === 'unknown'
+        ? 'No other admin is online'
+        : isZone
+          ? 'All admin machines would be lost'
+          : 'The only admin machine would be lost',
     advice: 'Nobody could add or remove machines or change roles any more. Make another machine of your own an admin.',
-    link: ['See the machines', to('machines')],
+    link: seeMachines,
   }
 }
 
@@ -114,13 +122,13 @@ export function obstacleText({ reason, machine, peerId }) {
   const name = machine ?? peerId ?? 'Another machine'
   return {
     offline: `${name} is offline. Start it, then check again.`,
-    copying: `${name} is still copying, or has not proven its copy yet. Check again later.`,
-    unproven: `${name} may have a copy, but has no current proof. Check its disk.`,
+    copying: `${name} is still copying, or its copy is not proven yet. Check again later.`,
+    unproven: `${name} may have a copy, but it was not proven recently. Check its disk.`,
     full: `${name} has no room. Check its disks and “Space for others” in its settings, or add a machine.`,
     lean: `The files on ${name} do not count, because the folder is lean or partial there.`,
     untracked: 'No machine that is online tracks these copies. Start the others.',
-    plain: `${name} is a storage machine, and keeps only private folders. Make the folder private.`,
-    exposed: `${name} also lacks proof of some copies. Open this view there.`,
+    plain: `${name} is a storage machine, and keeps only private folders.`,
+    exposed: `${name} has data without a proven copy in another zone. Open this view on that machine.`,
     silent: `${name} gave no answer. Start it, or update it if it runs an earlier release.`,
   }[reason]
 }

@@ -23,6 +23,7 @@ test('warnings and local changes are listed, and reverted after a confirmation',
   await folders.close('notes')
   await folders.open('notes', path, { mode: 'receive' })
   await writeFile(join(path, `${long}.new`), 'local')
+  await page.getByRole('button', { name: 'Share and details' }).click()
   await page.getByRole('button', { name: 'Check now' }).click()
   await page.getByText('notes was checked').waitFor()
   await page.getByText(`${long}.new: added`).waitFor()

@@ -1,11 +1,11 @@
-// Disks in the settings: one is added, goes missing and is given up.
+// Disks in the settings: one is added, goes missing and is removed as lost.
 import assert from 'node:assert/strict'
 import { mkdir, realpath, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
-test('a disk is added, goes missing and is given up', { skip: noBrowser }, async () => {
+test('a disk is added, goes missing and is removed as lost', { skip: noBrowser }, async () => {
   await using viewer = await Viewer.open()
   const path = join(await realpath(viewer.directory), '<b>big')
   await mkdir(path)
@@ -23,7 +23,7 @@ test('a disk is added, goes missing and is given up', { skip: noBrowser }, async
   await card.getByText('Missing', { exact: true }).waitFor()
   assert.deepEqual(await findingsOf(page), [])
   await card.getByRole('button', { name: 'Remove' }).click()
-  await page.getByRole('button', { name: 'Give up this disk' }).click()
+  await page.getByRole('button', { name: 'Remove as lost' }).click()
   await card.getByText('<b>big').first().waitFor({ state: 'detached' })
   assert.equal((await Array.fromAsync(viewer.peer.disks.list())).length, 1)
   assert.deepEqual(errors, [])

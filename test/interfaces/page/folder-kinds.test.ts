@@ -1,9 +1,10 @@
 // The page with folders that have no directory, are partial or are paused, and with a quota that exceeds the disk.
 import assert from 'node:assert/strict'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { freeBytes } from '../../../src/interfaces/page/space.js'
-import { findingsOf, noBrowser, Viewer } from './browser.ts'
+import { findingsOf, noBrowser, phone, Viewer } from './browser.ts'
 
 test('free space is the smaller of quota and disk', () => {
   assert.equal(freeBytes({ capacity: 300, used: 10, free: 76 }), 76)
@@ -46,7 +47,7 @@ test('a folder is made private after the page has said what that affects', { ski
   await page.evaluate(() => location.assign('#/folders/scans'))
   await page.getByRole('button', { name: 'More' }).click()
   await page.getByRole('button', { name: /Only private folders go to storage machines/ }).click()
-  await page.getByText('The key scanner stops working for it.').waitFor()
+  await page.getByText('The key scanner stops working for this folder.').waitFor()
   await page.getByText(/already seen it unencrypted/).waitFor()
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('button', { name: 'Make it private' }).click()
@@ -54,4 +55,26 @@ test('a folder is made private after the page has said what that affects', { ski
   await page.getByText(/^Private, read by/).waitFor()
   await page.evaluate(() => location.assign('#/'))
   await page.getByText(/^Private · 0 files/).waitFor()
+})
+
+test('on a phone, the files begin in the top third of the screen', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  const name = 'Letters and documents of the whole family'
+  await mkdir(join(viewer.directory, name, 'taxes'), { recursive: true })
+  await writeFile(join(viewer.directory, name, 'taxes/a.txt'), 'a')
+  await viewer.peer.folders.share(join(viewer.directory, name), { private: true })
+  await viewer.peer.folders.scan(name)
+  const { page } = await viewer.look(phone)
+  for (const [place, first] of [
+    [name, /^taxes/],
+    [`${name}/taxes`, /^a\.txt/],
+  ]) {
+    await page.evaluate((place) => location.assign(`#/folders/${place}`), place)
+    await page.getByText('Up to date').waitFor()
+    const { y } = await page.getByRole('link', { name: first }).boundingBox()
+    assert.ok(y < phone.viewport.height / 3, `${place} begins at ${y}`)
+  }
+  await page.getByRole('button', { name: 'Share and details' }).click()
+  await page.getByRole('button', { name: 'Ask for files' }).waitFor()
+  assert.deepEqual(await findingsOf(page), [])
 })

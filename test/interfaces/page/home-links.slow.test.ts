@@ -1,4 +1,4 @@
-// Opening links to the home network from the page. It listens beyond loopback, so the file runs itself again in a network namespace.
+// Opening links to the local network from the page. It listens beyond loopback, so the file runs itself again in a network namespace.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,7 +19,7 @@ if (!skip && !isInside) {
   process.exit(isolated(self, { stdio: 'inherit', env }).status ?? 1)
 }
 
-test('a QR code appears only after the user opens links to the home network', { skip }, async () => {
+test('a QR code appears only after the user opens links to the local network', { skip }, async () => {
   await using viewer = await Viewer.open()
   await using taken = createServer()
   await once(taken.listen(8103, '0.0.0.0'), 'listening')
@@ -29,7 +29,7 @@ test('a QR code appears only after the user opens links to the home network', { 
   const { page } = await viewer.look(phone)
   await page.getByRole('link', { name: 'Links', exact: true }).click()
   await page.getByRole('button', { name: /^list/ }).click()
-  const open = page.getByRole('button', { name: 'Open to my home network' })
+  const open = page.getByRole('button', { name: 'Open to my local network' })
   await open.waitFor()
   assert.equal(await page.getByLabel('QR code of the link').count(), 0)
   assert.equal(viewer.peer.opening.home.address, undefined)

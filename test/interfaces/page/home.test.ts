@@ -23,7 +23,7 @@ test('the first visit shows the next steps, and is accessible at every screen si
   await attic.folders.put('photos', 'a.jpg', streamOf(noise(200_000)))
   await small.page.getByText(/This machine keeps 2\d\d KB of copies/).waitFor()
   await small.page.getByRole('link', { name: 'photos Not synchronized' }).waitFor()
-  await small.page.getByRole('link', { name: 'What would I lose' }).waitFor()
+  await small.page.getByRole('link', { name: 'What if this machine died' }).waitFor()
   assert.deepEqual(await findingsOf(small.page), [])
   assert.deepEqual([...errors, ...small.errors], [])
 })

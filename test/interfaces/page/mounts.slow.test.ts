@@ -13,6 +13,7 @@ test('a folder is mounted and unmounted', { skip: noBrowser || noFuse }, async (
   await viewer.peer.folders.create('films')
   const { page, errors } = await viewer.look(phone)
   await page.getByRole('link', { name: /films/ }).first().click()
+  await page.getByRole('button', { name: 'Share and details' }).click()
   await page.getByRole('button', { name: 'Mount', exact: true }).click()
   await page.getByRole('textbox', { name: 'Directory' }).fill(path)
   await page.getByRole('button', { name: 'Mount read-only' }).click()

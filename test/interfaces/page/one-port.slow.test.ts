@@ -68,7 +68,7 @@ async function browse(origin) {
   await put(`through ${port}.txt`, '')
   await page.getByText(`through ${port}.txt`).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Link', exact: true }).click()
-  await page.getByRole('button', { name: 'Make the link' }).click()
+  await page.getByRole('button', { name: 'Create the link' }).click()
   await page.getByRole('button', { name: 'Copy' }).click()
   await page.getByText('Link copied').waitFor()
   // Without TLS, Chromium reports that it ignores this header.

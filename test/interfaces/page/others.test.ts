@@ -21,7 +21,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   const [wide, small] = [await viewer.look(), await viewer.look({ ...phone, colorScheme: 'dark' })]
   const found: string[] = []
   for (const { page } of [wide, small])
-    for (const name of ['Machines', 'Links', 'Devices', 'Activity', 'Search', 'Settings']) {
+    for (const name of ['Machines', 'Links', 'Phones', 'Activity', 'Search', 'Settings']) {
       await page.getByRole('link', { name, exact: true }).click()
       await page.getByRole('heading', { name, exact: true }).waitFor()
       found.push(...(await findingsOf(page)).map((finding) => `${name}: ${finding}`))
@@ -37,9 +37,13 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   await page.getByText('laptop added').first().waitFor()
   await open('Machines')
   await page.getByRole('button', { name: 'Add a machine' }).click()
-  await page.getByRole('button', { name: 'Create the invite' }).click()
   assert.match(await page.getByLabel('Command').inputValue(), /^potluck join potluck1-/)
-  await page.locator('code').getByText('potluck config listen').waitFor()
+  await page.getByText('Other machines cannot reach this one').waitFor()
+  assert.equal(await page.getByText(/forward TCP port/).isVisible(), false)
+  await page.getByText('The machine is in another house').click()
+  await page.getByText(/forward TCP port \d+/).waitFor()
+  await page.getByText('Show the invite as a QR code').click()
+  await page.getByLabel('QR code of the invite').waitFor()
   // Pressing its button would contact the public DHT.
   await page.getByText(/rendezvous.*strangers.*IP address/).waitFor()
   await page.keyboard.press('Escape')
@@ -49,7 +53,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   await open('Folders')
   await page.getByRole('link', { name: /^photos/ }).click()
   await page.getByRole('button', { name: 'Link', exact: true }).click()
-  await page.getByRole('button', { name: 'Make the link' }).click()
+  await page.getByRole('button', { name: 'Create the link' }).click()
   await page.getByText('This link opens only on the machine that runs potluck.').waitFor()
   const [link] = await Array.fromAsync(peer.links.list())
   const days = (Date.parse(String(link?.expires)) - Date.now()) / 86_400_000
@@ -57,7 +61,7 @@ test('a user visits each view, adds a machine, ends a link, and renames this mac
   await page.keyboard.press('Escape')
   await open('Links')
   await page.getByRole('button', { name: /^photos/ }).click()
-  await page.getByRole('button', { name: 'End this link' }).click()
+  await page.getByRole('button', { name: 'Revoke this link' }).click()
   await page.getByRole('heading', { name: 'No links yet' }).waitFor()
   assert.deepEqual(await Array.fromAsync(peer.links.list()), [])
   await open('Settings')

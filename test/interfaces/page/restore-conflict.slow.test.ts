@@ -36,7 +36,7 @@ test('the version that lost a conflict is restored alone, whether it is the olde
       .getByRole('button', { name: `${lost.length} bytes` })
       .click()
     await page.getByRole('button', { name: 'Restore', exact: true }).click()
-    await page.getByText(`${name} is as it was`).waitFor()
+    await page.getByText(`${name} was restored`).waitFor()
     await page.keyboard.press('Escape')
   }
   await viewer.peer.wait()

@@ -27,7 +27,7 @@ test('snapshots and mass changes', { skip: noBrowser }, async () => {
   await page.getByRole('link', { name: 'Snapshots' }).click()
   await page.getByLabel('Take a snapshot').fill('<b>audit')
   await press('Take snapshot')
-  await page.getByText('Snapshot <b>audit is kept').waitFor()
+  await page.getByText('Snapshot <b>audit was taken').waitFor()
   await page.getByLabel('Monthly').fill('6')
   await press('Save')
   await page.getByText(/^monthly-\d{4}/).waitFor()

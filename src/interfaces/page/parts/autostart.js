@@ -9,7 +9,7 @@ import { useAnswer } from './answer.js'
 /** @typedef {import('../../../api/autostart.ts').InstalledService} InstalledService */
 
 export const EndsAtLogout = () =>
-  html`<p class="banner care">It stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`
+  html`<p class="banner care">potluck stops when you log out, until you run <code>sudo loginctl enable-linger $USER</code>.</p>`
 
 export function Autostart() {
   /** @type {ReturnType<typeof useAnswer<import('../../../api/autostart.ts').ServiceStatus>>} */
@@ -39,10 +39,10 @@ export function Autostart() {
       ${
         status.enabled &&
         !status.running &&
-        html`<p class="quiet">It was started by hand this time: keep its window open. The service takes over after the next restart of this machine, or after <code>potluck service restart</code>.</p>`
+        html`<p class="quiet">potluck was started by hand this time: keep its window open. The service takes over after the next restart of this machine, or after <code>potluck service restart</code>.</p>`
       }
       ${status.starts === 'session' && html`<${EndsAtLogout} />`}
-      ${added?.versionedPath && html`<p class="quiet wraps">It depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
+      ${added?.versionedPath && html`<p class="quiet wraps">The service depends on ${added.versionedPath}. If an upgrade removes that, turn this off and on again.</p>`}
       <div class="buttons">
         <${Act} class=${status.enabled ? '' : 'main'} run=${change}>${status.enabled ? 'Do not start automatically' : 'Start automatically'}<//>
       </div>

@@ -8,7 +8,7 @@ const states = {
   'in step': ['well', 'Up to date'],
   syncing: ['busy', 'Copying'],
   paused: ['ill', 'Paused'],
-  conflicts: ['care', 'Two versions'],
+  conflicts: ['care', 'Conflicts'],
 }
 
 /** The badge to show instead of "Copying" if only offline machines are behind, or if no other machine is online. */

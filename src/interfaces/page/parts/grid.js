@@ -67,7 +67,7 @@ function Tile({ name, path, entry, hrefOf, selected, onToggle }) {
   `
   const content = html`
     ${src ? html`<${QueuedImage} key=${src} src=${src} alt=${entry.name} fallback=${caption} />` : caption}
-    ${entry.conflict && html`<span class="state care">Second version</span>`}
+    ${entry.conflict && html`<span class="state care">Conflict copy</span>`}
   `
   if (!selected) return html`<a class="tile" href=${hrefOf(entry)} title=${entry.name}>${content}</a>`
   const toggle = (/** @type {MouseEvent} */ event) => onToggle?.(entry.name, event)

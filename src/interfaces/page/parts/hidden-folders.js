@@ -17,7 +17,7 @@ export function accessAdvice(hidden) {
   if (writers === '') return 'No machine is left that can grant access, so restore from your recovery kit.'
   if (hidden.every(({ granted }) => granted))
     return `Access is granted, and begins once this machine reaches ${writers}.`
-  return `To get one here, open it on ${writers}, and choose “Who can read it” in its menu.`
+  return `To get access, open the folder on ${writers}, and choose “Who can read it” in its menu.`
 }
 
 export function HiddenFolders() {

@@ -40,3 +40,19 @@ export function SpaceBar({ member }) {
   // Fill at least 1% of the bar, so that a small amount is visible.
   return html`<progress aria-hidden="true" max=${total} value=${held && Math.max(held, total / 100)}></progress>`
 }
+
+/** The number of zone colours in style.css. */
+const colours = 6
+
+/** @param {{ member: MemberInfo, zones: string[] }} props */
+export const Dot = ({ member, zones }) =>
+  html`<i class=${`dot zone-${zones.indexOf(member.zone) % colours} ${isAway(member) ? 'offline' : ''}`}></i>`
+
+/** @param {{ members: MemberInfo[] }} props */
+export const DotLegend = ({ members }) => html`
+  <p class="legend">
+    <span>Zone (location):</span>
+    ${zonesOf(members).map((zone, at) => html`<span><i class=${`dot zone-${at % colours}`}></i>“${zone}”</span>`)}
+    ${members.some(isAway) && html`<span><i class="dot offline"></i>offline</span>`}
+  </p>
+`

@@ -2,9 +2,14 @@
 import { html } from 'htm/preact'
 import { sentence } from '../words.js'
 
+const quotedCommand = /'(potluck [^']+)'/
+
 /** @param {string} text */
-export const withCommands = (text) =>
-  text.split(/'(potluck [^']+)'/).map((piece, index) => (index % 2 === 0 ? piece : html`<code>${piece}</code>`))
+export const hasCommand = (text) => quotedCommand.test(text)
+
+/** @param {string} text */
+const withCommands = (text) =>
+  text.split(quotedCommand).map((piece, index) => (index % 2 === 0 ? piece : html`<code>${piece}</code>`))
 
 /** @param {{ text: string }} props */
 export const Message = ({ text }) => html`<span>${withCommands(sentence(text))}</span>`

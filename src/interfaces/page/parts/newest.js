@@ -5,7 +5,7 @@ import { useRef, useState } from 'preact/hooks'
  * Returns the value, `receiver`, and an ordinary setter. Call `receiver` when sending a request. The function that it
  * returns stores the answer, unless a later request has been answered already.
  * @template T
- * @param {T} [initial]
+ * @param {T} initial
  */
 export function useNewest(initial) {
   const [value, set] = useState(initial)

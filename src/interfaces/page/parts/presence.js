@@ -8,19 +8,18 @@ import { isAway } from './members.js'
 export const presenceChoices = [
   {
     value: 'always',
-    label: 'It stays on',
-    hint: 'A NAS or a server. The others report it when it is gone.',
+    label: 'Always on',
+    hint: 'A NAS or a server. Your other machines report a problem if it stays offline.',
   },
   {
     value: 'sometimes',
-    label: 'It sleeps or is switched off',
-    hint: 'A laptop or a desktop. Its copies count meanwhile, and nothing waits for it.',
+    label: 'Often off',
+    hint: 'A laptop or a desktop. Its copies still count while it is asleep or switched off.',
   },
 ]
 
 /** @param {MemberInfo} member */
-export const presenceText = ({ presence }) =>
-  presence === 'always' ? 'always on' : presence === 'sometimes' ? 'on sometimes' : 'presence not set'
+export const presenceText = ({ presence }) => (presence === 'always' ? 'always on' : 'often off')
 
 /**
  * `last seen 3 minutes ago`; empty if that is not known.

@@ -93,7 +93,7 @@ function Text({ file }) {
   return html`
     <div class="preview text" tabindex="0">
       <pre textContent=${text ?? ''}></pre>
-      ${isCut && html`<p class="quiet">This is the beginning. Download it to read on.</p>`}
+      ${isCut && html`<p class="quiet">Only the beginning is shown. Download the file to read the rest.</p>`}
     </div>
   `
 }

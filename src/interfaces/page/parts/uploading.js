@@ -49,7 +49,7 @@ function Outcomes({ queue }) {
   const were = (some) => `${counted(some.length, 'file')} ${some.length === 1 ? 'was' : 'were'}`
   return html`
     <${Listed} title=${`${were(skipped)} already there`} lines=${skipped.map(line)} />
-    <${Listed} title=${`${were(renamed)} renamed, because another has the name`} lines=${renamed.map(line)} />
+    <${Listed} title=${`${were(renamed)} renamed, because the name was taken`} lines=${renamed.map(line)} />
     <${Listed} title=${`${were(replaced)} replaced`} lines=${replaced.map(line)} />
     ${queue.replaceable().length > 0 && html`<${Replace} queue=${queue} />`}
   `

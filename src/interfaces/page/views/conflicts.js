@@ -16,7 +16,7 @@ export function Conflicts({ folder: { name, conflicts, keepMs }, isReadOnly }) {
   const which = conflicts.length === 1 ? first.file.split('/').at(-1) : counted(conflicts.length, 'file')
   return html`
     <p class="banner care">
-      <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions are here.</span>
+      <span>${which} ${conflicts.length === 1 ? 'was' : 'were'} changed on two machines at once. Both versions were kept.</span>
       ${!isReadOnly && html`<button onClick=${() => open(first.path)}>Compare</button>`}
     </p>
     ${conflict && html`<${Compare} key=${path} name=${name} keepMs=${keepMs} conflict=${conflict} onClose=${() => open(undefined)} />`}
@@ -41,7 +41,7 @@ function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose 
   const fate =
     keepMs === 0
       ? 'This folder keeps no earlier versions, so the other one is deleted permanently.'
-      : 'The other one stays among the versions.'
+      : 'The other one is kept as an earlier version.'
   const title = file.split('/').at(-1)
   const side = (entry, heading, about, which) =>
     entry &&
@@ -57,7 +57,7 @@ function Compare({ name, keepMs, conflict: { path, file, machine, at }, onClose 
     <${Dialog} title=${title} onClose=${onClose} wide>
       <div class="sides">
         ${side(sides[0], 'The current file', sides[0] && `Changed ${momentText(sides[0].changedMs)}`, 'file')}
-        ${side(sides[1], `The one from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
+        ${side(sides[1], `The version from ${machine}`, `Changed ${momentText(at)}`, 'copy')}
       </div>
       <p class=${keepMs === 0 ? 'wrong' : 'quiet'}>${fate} <${Act} class="plain" run=${keep('both')}>Keep both, under two names<//></p>
     <//>

@@ -24,15 +24,16 @@ export function Deleted({ name, path, isReadOnly }) {
       .then((changes) => goneOf(changes.filter(isHere)))
       .then(receiver(), sayWrong)
   }, [name, place, mark])
-  if (!deleted) return html`<p class="quiet" role="status">Looking for what was deleted …</p>`
+  if (!deleted) return html`<p class="quiet" role="status">Loading the deleted files …</p>`
   if (deleted.length === 0)
-    return html`<div class="empty"><${Icon} name="trash" size=${36} /><h2>Nothing was deleted</h2><p>What you delete stays here for a while, and can be put back.</p></div>`
+    return html`<div class="empty"><${Icon} name="trash" size=${36} /><h2>Nothing was deleted</h2><p>Deleted files can be restored here for as long as the folder keeps versions.</p></div>`
   const restore = async (some) => {
     const paths = some.map((one) => one.path)
     const { done, failed } = await runBatch('folder/undelete', { name }, paths)
     const restored = new Set(done)
     set((all) => all.filter((one) => !restored.has(one.path)))
-    if (done.length > 0) say(done.length === 1 ? `${done[0]} is back` : `${counted(done.length, 'file')} are back`)
+    if (done.length > 0)
+      say(done.length === 1 ? `${done[0]} was restored` : `${counted(done.length, 'file')} were restored`)
     if (failed.length > 0)
       throw new Error(`${counted(failed.length, 'file')} could not be restored: ${failed[0].message}`)
   }

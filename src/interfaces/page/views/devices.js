@@ -1,4 +1,4 @@
-// Devices: the paired phones and the access keys of other programs, with the ways to add and to revoke them.
+// The paired phones and the access keys of other programs, with the ways to add and to revoke them.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useLive, useNow } from '../live.js'
@@ -27,7 +27,7 @@ export function Devices() {
   const devices = keys?.filter(({ device }) => device) ?? []
   return html`
     <header class="title">
-      <h1>Devices</h1>
+      <h1>Phones</h1>
       ${keys && html`<button class="main" onClick=${() => open('pair')}><${Icon} name="plus" />Pair a phone</button>`}
     </header>
     ${!keys && html`<p class="quiet" role="status">${failure ? sentence(failure.message) : 'Loading devices …'}</p>`}
@@ -54,8 +54,8 @@ export function Devices() {
 const NoDevices = () => html`
   <div class="card empty no-devices">
     <${Icon} name="phone" size=${36} />
-    <h2>No paired devices</h2>
-    <p>A paired phone can browse the folders that you choose and upload photos to them, over your home network.</p>
+    <h2>No paired phones</h2>
+    <p>A paired phone can browse the folders that you choose and upload photos to them, over your local network. It does not count as a copy.</p>
   </div>
 `
 
@@ -99,7 +99,7 @@ function Revoke({ accessKey: { id, name, device }, onClose }) {
     say(`${name} was revoked`)
   }
   const effect = device
-    ? 'It loses access at once, also in the middle of an upload. What it has uploaded or downloaded stays.'
+    ? 'The phone loses access at once, even in the middle of an upload. What it has uploaded or downloaded stays.'
     : 'Programs that use this key lose access on all machines. What they have stored stays.'
   return html`
     <${Dialog} title=${`Revoke ${name}?`} onClose=${onClose}>

@@ -52,7 +52,10 @@ function Row({ disk, onRemove }) {
   const [tone, label] = removing && !isAbsent(disk) ? ['busy', 'Being removed'] : states[disk.state]
   const notes = [
     `${sizeText(used)}${size === null ? '' : ` of at most ${sizeText(size)}`} used${isAbsent(disk) ? '' : `, ${sizeText(free)} free`}.`,
-    home && (inUse ? 'The home directory.' : 'The home directory: it gets no new data, only file lists.'),
+    home &&
+      (inUse
+        ? "This is potluck's home directory."
+        : "This is potluck's home directory. It gets no new data, only file lists."),
     why && sentence(why),
     inUse && sharesWith.length > 0 && `On the same file system as ${sharesWith.join(', ')}.`,
   ]
@@ -79,7 +82,7 @@ function Add({ onClose }) {
   return html`
     <${Dialog} title="Add a disk" onClose=${onClose}>
       <${Form}>
-        <p>New data then no longer goes to the home directory, unless you add that too.</p>
+        <p>New data then no longer goes to potluck's home directory, unless you add that too.</p>
         <${Field} label="Directory" hint="The full path of an existing directory on the disk, such as /mnt/big." value=${path} onChange=${setPath} />
         <${Field} label="Store at most" hint="Such as 500GB. Leave it empty to use all free space." value=${size} onChange=${setSize} />
         <div class="buttons"><${Act} class="main" disabled=${path === ''} run=${add}>Add this disk<//></div>
@@ -101,14 +104,14 @@ function Remove({ disk, onClose }) {
     onClose()
   }
   const text = lost
-    ? `This disk cannot be read. If you give it up, the ${sizeText(disk.used)} on it are fetched from other machines, and what no other machine has is lost. If it is only unplugged, plug it in instead.`
+    ? `This disk cannot be read. If you remove it as lost, the ${sizeText(disk.used)} on it are fetched from other machines, and what no other machine has is lost. If it is only unplugged, plug it in instead.`
     : 'Its data is moved to the other disks first, which can take hours. That continues if you close this page.'
   return html`
     <${Dialog} title=${disk.home ? 'Move data off the home directory' : 'Remove a disk'} onClose=${onClose}>
       <div class="form">
         <p class="wraps"><strong>${disk.path}</strong></p>
         <p class=${lost ? 'banner care' : ''}>${text}</p>
-        <div class="buttons"><${Act} class=${lost ? 'danger' : 'main'} run=${remove}>${lost ? 'Give up this disk' : 'Move the data'}<//></div>
+        <div class="buttons"><${Act} class=${lost ? 'danger' : 'main'} run=${remove}>${lost ? 'Remove as lost' : 'Move the data'}<//></div>
       </div>
     <//>
   `

@@ -121,7 +121,7 @@ function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
         <span class="cut">${entry.name}</span>
         <small class="cut">${size}<span class="narrow-only"> · ${changed}</span></small>
       </span>
-      ${entry.conflict && html`<span class="state care">Second version</span>`}
+      ${entry.conflict && html`<span class="state care">Conflict copy</span>`}
       <span class="quiet wide-only">${changed}</span>
     `
     if (!selected) return html`<a href=${hrefOf(entry)}>${content}</a>`
@@ -144,7 +144,7 @@ function Rows({ name, path, entries, hrefOf, selected, onToggle, onNearEnd }) {
 const Empty = ({ isReadOnly }) => html`
   <div class=${`empty ${isReadOnly ? '' : 'drop'}`}>
     <${Icon} name=${isReadOnly ? 'folder' : 'up'} size=${36} />
-    <h2>Nothing in it yet</h2>
-    ${!isReadOnly && html`<p>Drop files or directories here, or add them with the button.</p>`}
+    <h2>No files yet</h2>
+    ${!isReadOnly && html`<p>Drop files or directories here, or choose “Add files”.</p>`}
   </div>
 `

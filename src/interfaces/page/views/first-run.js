@@ -71,7 +71,7 @@ function NameStep({ status, members, next }) {
     <p class="quiet">potluck keeps your folders on several of your own machines, with their earlier versions.</p>
     <${Form}>
       <${Field} label="Name of this machine" hint="Your other machines show this name." value=${name} onChange=${setName} />
-      <${Choice} legend="Does this machine stay on?" options=${presenceChoices} value=${presence} onChange=${setPresence} />
+      <${Choice} legend="Is this machine always on?" options=${presenceChoices} value=${presence} onChange=${setPresence} />
       <${Act} class="main" run=${save}>Continue<//>
     <//>
     <details class="extras"><summary>Store the copies on a data disk</summary><${Disks} /></details>

@@ -23,7 +23,7 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     say(`${name} was checked`)
   }
   return html`
-    <div class="facts">
+    <div class="facts secondary">
       <span class="quiet">${lastScan ? `Last checked ${agoText(Date.parse(lastScan), now)}` : 'Not checked yet'}</span>
       <${Act} class="plain" run=${scan}>Check now<//>
       ${systemFiles.length > 0 && html`<${SystemFiles} patterns=${systemFiles} />`}
@@ -51,7 +51,7 @@ export function FolderChecks({ folder: { name, lastScan, warnings = [], localCha
     ${
       warnings.length > 0 &&
       html`<details class="banner">
-        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules') || losses.includes('evicted') || losses.includes('left behind') || losses.includes('ignored before')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not carried over`}</summary>
+        <summary>${warnings.some(({ losses }) => losses.includes('syncthing rules') || losses.includes('evicted') || losses.includes('left behind') || losses.includes('ignored before')) ? 'Some files or attributes are not shared' : `Some attributes of ${counted(warnings.length, 'file')} are not synchronized`}</summary>
         <${Findings} findings=${warnings} />
       </details>`
     }

@@ -74,7 +74,7 @@ function Menu({ folder, show, onClose }) {
   const kept = only ? `Only ${counted(only.length, 'path')}` : lean ? 'Everything, lean' : 'Everything'
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
-      <p class="quiet wraps">${path === '' ? 'It has no directory on this machine' : `On this machine it is in ${path}`}</p>
+      <p class="quiet wraps">${path === '' ? 'This folder has no directory on this machine' : `Location on this machine: ${path}`}</p>
       <div class="form">
         <${Item} title=${paused ? 'Resume' : 'Pause'} hint="While it is paused, changes here get no copies." run=${pause} />
         ${
@@ -85,15 +85,15 @@ function Menu({ folder, show, onClose }) {
         ${path !== '' && html`<${Item} title="Mount" hint="All its files in another directory, fetched on demand." run=${() => show('mount')} />`}
         ${!readers && html`<${Item} title="Make it private" hint=${`Only private folders go to storage machines.${isAdmin ? '' : ' Only an admin can do this.'}`} disabled=${!isAdmin} run=${() => show('private')} />`}
         ${readers && html`<${Item} title="Who can read it" hint=${counted(readers.length, 'machine')} run=${() => show('readers')} />`}
-        ${readers && access && html`<${Item} title="Recovery key" hint="The way back if every reader is lost." run=${() => show('key')} />`}
+        ${readers && access && html`<${Item} title="Recovery key" hint="Restores the folder if every machine that can read it is lost." run=${() => show('key')} />`}
       </div>
       <${Retention} ...${folder} mayWrite=${access === 'write'} onSaved=${onClose} />
       <h3>Stop syncing</h3>
       <div class="buttons">
         <button onClick=${() => show('close')}>Close it here …</button>
-        <button class="danger" disabled=${!isAdmin || access !== 'write'} onClick=${() => show('end')}>End it on all machines …</button>
+        <button class="danger" disabled=${!isAdmin || access !== 'write'} onClick=${() => show('end')}>Remove from all machines …</button>
       </div>
-      <${AdminOnly} action="end a folder on all machines" />
+      <${AdminOnly} action="remove a folder from all machines" />
     <//>
   `
 }
@@ -107,11 +107,11 @@ const endings = {
     done: `${name} is closed here; its files stay`,
   }),
   end: (name) => ({
-    title: `End ${name} on all machines?`,
-    text: 'Its earlier versions and deleted files go with it, and cannot be brought back. What is in it now stays on every machine that has it.',
-    verb: 'End it',
+    title: `Remove ${name} from all machines?`,
+    text: 'Its earlier versions and deleted files are removed, and cannot be restored. The current files stay in the directories where the folder is synchronized.',
+    verb: 'Remove it',
     operation: 'folder/rm',
-    done: `${name} was ended; its files stay`,
+    done: `${name} was removed; its files stay`,
   }),
 }
 

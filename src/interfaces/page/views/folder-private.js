@@ -65,11 +65,11 @@ export function MakePrivateDialog({ name, onClose }) {
   return html`
     <${Dialog} title=${`Make ${name} private?`} onClose=${onClose}>
       <p>
-        It is encrypted with its versions and snapshots, and can then go to storage machines, such as one at a friend's house. Its
+        The folder is encrypted with its versions and snapshots, and can then go to storage machines, such as one at a friend's house. Its
         files stay where they are. This cannot be undone.
       </p>
       ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}
-      ${value && html`<p>It will be read by ${names(readers)}. They have already seen it unencrypted, which cannot be taken back.</p>`}
+      ${value && html`<p>These machines will be able to read it: ${names(readers)}. They have already seen it unencrypted, which cannot be taken back.</p>`}
       ${value && html`<${Consequences} ...${value.conversion} />`}
       <div class="buttons">
         <${Act} class="main" disabled=${!value} run=${convert}>Make it private<//>
@@ -91,8 +91,8 @@ export function Consequences({ locked, affected, unasked }) {
           <span class="wraps">
             ${
               kind === 'link'
-                ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} goes on showing it to anybody who has the address.`
-                : html`The ${kind} <bdi>${name}</bdi> stops working for it.`
+                ? html`The link to <bdi>${name}</bdi> on ${names([peerId])} keeps working for anyone who has the address.`
+                : html`The ${kind} <bdi>${name}</bdi> stops working for this folder.`
             }
           </span>
         </p>`,

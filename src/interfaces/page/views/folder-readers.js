@@ -99,7 +99,7 @@ export function RecoveryKeyDialog({ name, onClose, children }) {
     <${Dialog} title=${`Keep the recovery key of ${name}`} onClose=${onClose}>
       ${children}
       <p>
-        If every machine that reads this folder is lost, this key is the only way back. Store it <strong>away from this machine</strong>,
+        If every machine that reads this folder is lost, you need this key or a recovery kit to restore it. Store it <strong>away from this machine</strong>,
         on paper or in a password manager. Whoever has it and reaches a machine that holds the folder can read everything.
       </p>
       ${error && html`<p class="wrong" role="alert">${sentence(error.message)}</p>`}

@@ -2,7 +2,7 @@
 // `path`. The query `?file=` shows a file, `?deleted` the deleted files, and `?snapshots` the snapshots.
 
 import { html } from 'htm/preact'
-import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { addressOf } from '../content.js'
 import { useListing } from '../listing.js'
 import { useDevice, useLive, useNow } from '../live.js'
@@ -45,6 +45,7 @@ function Directory({ name, path, query, folder }) {
   const link = useLive((live) => live.link)
   const now = useNow(pollMs)
   const [order, setOrder] = useRemembered('order')
+  const [isExpanded, setExpanded] = useState(false)
   const mark = `${link} ${folder ? markOf(folder) : now}`
   const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark })
   useEffect(() => void (failure && pager.refreshSoon()), [now])
@@ -55,16 +56,19 @@ function Directory({ name, path, query, folder }) {
   const isOwnTop = !device && path.length === 0
   const files = { name, path, listing: isGone ? noEntries : listing, pager, isReadOnly, order, setOrder }
   return html`
-    <div class="folder">
+    <div class=${isExpanded ? 'folder' : 'folder compact'}>
       <${Trail} name=${name} path=${path} />
+      ${!device && html`<button class="plain folder-toggle" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>Share and details<${Icon} name="down" size=${16} /></button>`}
       <header class="title">
         <h1>${path.at(-1) ?? name}</h1>
-        <div class="buttons">
+        <div class="buttons secondary">
           ${!device && listing?.total > 0 && html`<${LinkButton} linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
           ${!device && !isReadOnly && html`<${LinkButton} upload linkTo=${[name, ...path].join('/')} name=${path.at(-1) ?? name} />`}
-          ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
           ${isOwnTop && !folder?.path && html`<${OpenHere} name=${name} />`}
           ${isOwnTop && !folder?.path && html`<${MountButton} name=${name} />`}
+        </div>
+        <div class="buttons">
+          ${!isReadOnly && html`<${AddFiles} add=${(files) => uploadTo([name, ...path], files)} />`}
           ${isOwnTop && folder && html`<${FolderMore} folder=${folder} />`}
         </div>
       </header>
@@ -73,7 +77,7 @@ function Directory({ name, path, query, folder }) {
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
       ${isOwnTop && html`<${Mounts} name=${name} />`}
       ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
-      ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} ${sentence(folder.shortage.mend)}</p>`}
+      ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} <${Message} text=${folder.shortage.mend} /></p>`}
       ${folder?.unwritten && !folder.shortage && html`<${Unwritten} ...${folder.unwritten} />`}
       ${!device && folder && html`<${LocalState} folder=${folder} isTop=${path.length === 0} />`}
       ${folder?.conflicts.length > 0 && html`<${Conflicts} folder=${folder} isReadOnly=${isReadOnly} />`}
@@ -113,9 +117,9 @@ function Facts({ name, path, folder, listing, query }) {
     <p class="facts">
       ${folder ? html`<${FolderState} folder=${folder} />` : html`<span class="state calm">On demand</span>`}
       ${inside && html`<span class="quiet">${counted(inside.files, 'file')}, ${sizeText(inside.size)}${copies && `, ${copies}`}</span>`}
-      ${!device && !folder?.path && html`<span class="quiet">Not synchronized to this machine; files are fetched when needed</span>`}
-      ${!device && folder && kind && html`<span class="quiet">${kind}${folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`}</span>`}
-      ${!device && folder && html`<span class="quiet wide-only">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
+      ${!device && !folder?.path && html`<span class="quiet detail">Not synchronized to this machine; files are fetched when needed</span>`}
+      ${!device && folder && kind && html`<span class="quiet detail">${kind}${folder.readers && `, read by ${folder.readers.map(readerText).join(', ')}`}</span>`}
+      ${!device && folder && html`<span class="quiet detail">Versions kept for ${(folder.keepLimit ?? folder).keep}</span>`}
       <span class="folder-links">
         ${inside?.files > 0 && html`<a href=${addressOf({ folder: name, path: path.join('/') }, { format: 'zip' })} download>Download all</a>`}
         ${!device && path.length === 0 && link('snapshots', 'Snapshots')}
@@ -151,7 +155,7 @@ function Unwritten({ files, cause, why }) {
 
 const LocalState = ({ folder, isTop }) => html`
   <${Problems} problems=${folder.problems?.slice(0, folder.problems.length - (folder.held?.paths.length ?? 0)) ?? []} />
-  ${folder.only && html`<p class="quiet">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
+  ${folder.only && html`<p class="quiet detail hint">This machine keeps only ${counted(folder.only.length, 'path')}: ${folder.only.slice(0, 5).join(', ')}${folder.only.length > 5 && ' …'}</p>`}
   ${isTop && folder.path !== '' && !folder.paused && html`<${FolderChecks} folder=${folder} />`}
 `
 
@@ -197,9 +201,9 @@ function AddFiles({ add }) {
     target.value = ''
   }
   return html`
+    <button class="wide-only" onClick=${() => folder.current.click()}>Upload a directory</button>
     <button class="main" onClick=${() => files.current.click()}><${Icon} name="plus" />Add files</button>
-      <button class="wide-only" onClick=${() => folder.current.click()}>Add a directory</button>
-      <input ref=${files} type="file" multiple hidden onChange=${chosen} />
-      <input ref=${folder} type="file" webkitdirectory hidden onChange=${chosen} />
+    <input ref=${files} type="file" multiple hidden onChange=${chosen} />
+    <input ref=${folder} type="file" webkitdirectory hidden onChange=${chosen} />
   `
 }

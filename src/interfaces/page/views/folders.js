@@ -86,7 +86,7 @@ function Namesake({ name, id, isPrivate }) {
         <span class="name">${name}<small>${isPrivate ? 'Private' : 'Not private'} · Duplicate name</small></span>
       </a>
       ${isPrivate && html`<${OpenHere} name=${name} id=${id} />`}
-      ${isAdmin && !isPrivate && html`<button onClick=${() => setEnding(true)}>End it …</button>`}
+      ${isAdmin && !isPrivate && html`<button onClick=${() => setEnding(true)}>Remove …</button>`}
       ${isEnding && html`<${Ending} name=${`${name} (${id})`} id=${id} way="end" onClose=${() => setEnding(false)} />`}
     </li>
   `
@@ -94,7 +94,7 @@ function Namesake({ name, id, isPrivate }) {
 
 const emptyTexts = {
   owner:
-    'Choose one that matters to you. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.',
+    'Choose a folder to protect. It stays where it is, earlier versions are kept for 30 days, and your other machines can have it too.',
   storage: 'This is a storage machine. It keeps encrypted copies for the others, and cannot have folders of its own.',
   device: 'None of the folders that this device may use is available.',
 }

@@ -49,9 +49,9 @@ function Questions({ onInvited }) {
         <${Option} label=${`Make ${name} private`} hint=${why && sentence(why)} disabled=${!conversion} checked=${convert.includes(name)} onChange=${choose(name)} />
         ${conversion && html`<${Consequences} ...${conversion} />`}`,
     )}
-    ${preview.disclosure && html`<${Option} label="Use the public rendezvous" hint=${`It connects two homes without an open port. ${sentence(preview.disclosure)}`} checked=${isPublic} onChange=${setPublic} />`}
+    ${preview.disclosure && html`<${Option} label="Use the public rendezvous" hint=${`It connects two houses without an open port. ${sentence(preview.disclosure)}`} checked=${isPublic} onChange=${setPublic} />`}
     ${!hasRoles && html`<p class="banner care">${rolesNotice}</p>`}
-    <${Act} class="main" disabled=${friend.trim() === ''} run=${create}>Create the ticket<//>
+    <${Act} class="main" disabled=${friend.trim() === ''} run=${create}>Create the invite<//>
     ${convert.length > 0 && html`<p class="quiet">Encrypting a large folder takes a while. Keep the page open until it is done.</p>`}`
 }
 
@@ -63,7 +63,7 @@ function Ticket({ line, note, folders = [], withoutRendezvous = [] }) {
       <p role="status"><strong>${joined.join(', ')} has joined.</strong> After a fire, only a recovery kit opens the copies there.</p>
       <a class="button main" href=${to('home', 'kits')}>Print a recovery kit</a>`
   return html`
-    <p>Send this line privately. While this machine is on, your friend runs it in a terminal, or pastes it under “Join a cluster”. It admits one machine.</p>
+    <p>Send this invite privately. While this machine is on, your friend runs it in a terminal, or pastes it under “Join a cluster”. It admits one machine.</p>
     <${Copy} text=${`potluck setup --invite ${line}`} what="Command" />
     ${folders.map(({ name, private: isPrivate, why }) =>
       isPrivate

@@ -1,4 +1,4 @@
-// The Home view: one sentence on whether everything is safe, with remedies if it is not, then the machines, the
+// The Home view: a headline on whether everything is safe, with remedies if it is not, then the machines, the
 // folders and the current transfers. It fits on one screen.
 
 import { html } from 'htm/preact'
@@ -9,7 +9,7 @@ import { Chart } from '../parts/chart.js'
 import { FolderState } from '../parts/folder-state.js'
 import { HiddenFolders } from '../parts/hidden-folders.js'
 import { Icon } from '../parts/icon.js'
-import { isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
+import { Dot, DotLegend, isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { useOtherFolders } from '../parts/other-folders.js'
 import { seenText } from '../parts/presence.js'
 import { useRole } from '../parts/roles.js'
@@ -103,13 +103,14 @@ function Machines({ members, chosen }) {
         ${shown.slice(0, listed).map(
           (member) => html`
             <li key=${member.peerId} class=${`${chosen?.has(member.peerId) ? 'chosen' : ''} ${isAway(member) ? 'away' : ''}`}>
-              <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
+              <${Dot} member=${member} zones=${zones} />
               <span class="name">${nameOf(member)}${member.self && html` <small>(this one)</small>`}</span>
-              <span class="quiet">${isAway(member) ? ['Away', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
+              <span class="quiet">${isAway(member) ? ['Offline', seenText(member, now)].filter(Boolean).join(', ') : spaceText(member)}</span>
               <${SpaceBar} member=${member} />
             </li>`,
         )}
       </ul>
+      <${DotLegend} members=${members} />
       ${members.length > listed && html`<a class="all" href=${to('machines')}>All ${members.length} machines</a>`}
     </section>
   `
@@ -203,14 +204,14 @@ function Moving({ folders, members }) {
   const isQuiet = waiting.length === 0 && sentPerSecond + receivedPerSecond < 1000
   return html`
     <section class="card" aria-labelledby="moving">
-      <h2 id="moving">Moving now</h2>
+      <h2 id="moving">Transfers</h2>
       ${
         isQuiet
           ? html`<p class="quiet">Nothing is being transferred.</p>`
           : html`
               <dl class="pace">
-                <div><dt>Coming in</dt><dd>${rateText(receivedPerSecond)}</dd></div>
-                <div><dt>Going out</dt><dd>${rateText(sentPerSecond)}</dd></div>
+                <div><dt>Receiving</dt><dd>${rateText(receivedPerSecond)}</dd></div>
+                <div><dt>Sending</dt><dd>${rateText(sentPerSecond)}</dd></div>
               </dl>
               <ul class="rows">
                 ${waiting.slice(0, 6).map(({ name, machine, peerId, files, bytes, why }) => {

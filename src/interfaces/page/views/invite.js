@@ -1,7 +1,8 @@
-// Adding a machine: the terms of an invite, then the invite itself to copy or scan. Nothing is issued before the user asks.
+// Adding a machine: an invite to copy or scan, and its options. The first invite is created at once. Changed options
+// need a click, because they may turn on roles for the cluster.
 
 import { html } from 'htm/preact'
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { useLive } from '../live.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
@@ -10,9 +11,11 @@ import { Dialog } from '../parts/dialog.js'
 import { Choice, Field, Option } from '../parts/fields.js'
 import { nameOf } from '../parts/members.js'
 import { Message } from '../parts/message.js'
+import { useNewest } from '../parts/newest.js'
 import { QrCode } from '../parts/qr.js'
 import { roleOptions, rolesNotice, useRole } from '../parts/roles.js'
 import { ask } from '../peer.js'
+import { to } from '../place.js'
 
 /** @typedef {import('../../../api/cluster.ts').Invited} Invited */
 /** @typedef {import('../../../api/cluster.ts').MemberInfo} MemberInfo */
@@ -20,55 +23,102 @@ import { ask } from '../peer.js'
 /** These are sent as durations for the peer to parse, so the browser's clock does not matter. */
 const expiries = ['1 hour', '2 days', '30 days']
 
+/** @typedef {{ role: string, expiry: string, once: boolean, zone: string, folders: string[] }} Terms */
+
+/**
+ * An invite that grants folders must expire, and admit only one machine.
+ * @param {Terms} chosen
+ * @returns {Terms}
+ */
+function effectiveTerms(chosen) {
+  if (chosen.role === 'storage' || chosen.folders.length === 0) return { ...chosen, folders: [] }
+  return { ...chosen, once: true, expiry: chosen.expiry || '2 days' }
+}
+
 /** @param {{ onClose: () => void }} props */
 export function InviteDialog({ onClose }) {
   const { hasRoles } = useRole()
-  const [role, setRole] = useState(hasRoles ? 'member' : 'admin')
-  const [chosenExpiry, setExpiry] = useState(hasRoles ? '2 days' : '')
-  const [chosenOnce, setOnce] = useState(hasRoles)
-  const [zone, setZone] = useState('')
-  const [invite, setInvite] = useState(/** @type {Invited | undefined} */ (undefined))
-  const [folders, setFolders] = useState(/** @type {string[]} */ ([]))
-  const grants = role !== 'storage' && folders.length > 0
-  const [once, expiry] = grants ? [true, chosenExpiry || '2 days'] : [chosenOnce, chosenExpiry]
+  const joined = useNewMembers()
+  const defaults = hasRoles
+    ? { role: 'member', expiry: '2 days', once: true }
+    : { role: 'admin', expiry: '', once: false }
+  const [chosen, choose] = useState(/** @type {Terms} */ ({ ...defaults, zone: '', folders: [] }))
+  const [made, receiver] = useNewest(/** @type {{ invite?: Invited, error?: Error, chosen?: Terms }} */ ({ chosen }))
+  const change = (/** @type {Partial<Terms>} */ part) => choose({ ...chosen, ...part })
+  const terms = effectiveTerms(chosen)
+  const { role, expiry, once, zone, folders } = terms
   const hasTerms = hasRoles || role !== 'admin' || expiry !== '' || once
-  const create = async () =>
-    setInvite(
-      await ask('invite', {
-        zone: zone.trim() || undefined,
-        ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
-        ...(grants && { folders }),
-      }),
-    )
+  const isChanged = made.chosen !== chosen
+  const request = {
+    zone: zone.trim() || undefined,
+    ...(hasTerms && { role, once, expiresMs: expiry || undefined }),
+    ...(folders.length > 0 && { folders }),
+  }
+  const create = () =>
+    ask('invite', request)
+      .then(
+        (invite) => ({ invite, chosen }),
+        (error) => ({ error, chosen }),
+      )
+      .then(receiver())
+  useLayoutEffect(() => void create(), [])
   const withRendezvous = async () => {
     await ask('config', { key: 'rendezvous', value: 'public' })
-    await create()
+    receiver()({})
   }
-  const terms = `It admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.`
   return html`
     <${Dialog} title="Add a machine" onClose=${onClose}>
       ${
-        invite
-          ? html`<${Invite} invite=${invite} terms=${terms} onRendezvous=${withRendezvous} onClose=${onClose} />`
-          : html`
-              <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${setRole} />
-              ${role !== 'storage' && html`<${FolderGrants} chosen=${folders} onChange=${setFolders} />`}
-              <${Field} label="Where does it stand?" value=${zone} onChange=${setZone}
-                hint="Name the place if it is another house, such as “cabin”. Only then do its copies count as off-site." />
-              <label>
-                The invite expires
-                <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => setExpiry(target.value)}>
-                  ${expiries.map((one) => html`<option value=${one}>In ${one}</option>`)}
-                  <option value="" disabled=${grants}>Never</option>
-                </select>
-              </label>
-              <${Option} label="For one machine only" checked=${once} disabled=${grants} onChange=${setOnce} />
-              ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
-              <${Act} class="main" run=${create}>Create the invite<//>`
+        joined.length > 0 &&
+        html`<p class="banner" role="status">
+          <strong>${joined.join(', ')} ${joined.length === 1 ? 'has' : 'have'} joined.</strong>
+          <button class="main" onClick=${onClose}>Done</button>
+        </p>`
       }
+      <${Invite} ...${made} terms=${terms} isChanged=${isChanged} />
+      ${role !== 'storage' && html`<${FolderGrants} chosen=${folders} onChange=${(/** @type {string[]} */ folders) => change({ folders })} />`}
+      <div>
+        <details class="extras">
+          <summary>The machine is in another house</summary>
+          <${Field} label="Name of that place" value=${zone} onChange=${(/** @type {string} */ zone) => change({ zone })}
+            hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
+          ${made.invite?.note && html`<${Reaching} ...${made.invite} onRendezvous=${withRendezvous} />`}
+        </details>
+        <${RoleAndExpiry} ...${terms} onChange=${change} />
+        ${made.invite && !isChanged && html`<${InviteCode} line=${made.invite.line} />`}
+      </div>
+      ${hasTerms && !hasRoles && html`<p class="banner care" role="status">${rolesNotice}</p>`}
+      ${(isChanged || made.error) && html`<${Act} class="main" run=${create}>Create the invite<//>`}
     <//>
   `
 }
+
+/** @param {{ line: string }} props */
+function InviteCode({ line }) {
+  const [isShown, show] = useState(false)
+  return html`
+    <details class="extras" onToggle=${() => show(true)}>
+      <summary>Show the invite as a QR code</summary>
+      ${isShown && html`<${QrCode} text=${line} label="QR code of the invite" />`}
+    </details>
+  `
+}
+
+/** @param {Terms & { onChange: (part: Partial<Terms>) => void }} props */
+const RoleAndExpiry = ({ role, expiry, once, folders, onChange }) => html`
+  <details class="extras">
+    <summary>Role and expiry</summary>
+    <${Choice} legend="Role of the new machine" options=${roleOptions} value=${role} onChange=${(/** @type {string} */ role) => onChange({ role })} />
+    <label>
+      The invite expires
+      <select value=${expiry} onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => onChange({ expiry: target.value })}>
+        ${expiries.map((one) => html`<option value=${one}>In ${one}</option>`)}
+        <option value="" disabled=${folders.length > 0}>Never</option>
+      </select>
+    </label>
+    <${Option} label="For one machine only" checked=${once} disabled=${folders.length > 0} onChange=${(/** @type {boolean} */ once) => onChange({ once })} />
+  </details>
+`
 
 /** @param {{ chosen: string[], onChange: (ids: string[]) => void }} props */
 function FolderGrants({ chosen, onChange }) {
@@ -80,7 +130,7 @@ function FolderGrants({ chosen, onChange }) {
     onChange([...chosen.filter((other) => other !== id), ...(isOn ? [id] : [])])
   return html`
     <fieldset class="options">
-      <legend>Which private folders may it read and change?</legend>
+      <legend>Which private folders may the new machine read and change?</legend>
       ${offered.map(({ name, id = name, path }) => html`<${Option} key=${id} label=${name} hint=${path} checked=${chosen.includes(id)} onChange=${toggle(id)} />`)}
     </fieldset>
   `
@@ -95,36 +145,58 @@ export function useNewMembers() {
   return present.filter(({ peerId }) => !before.has(peerId)).map(nameOf)
 }
 
-/** @param {{ invite: Invited, terms: string, onRendezvous: () => Promise<void>, onClose: () => void }} props */
-function Invite({ invite: { line, note, role, rotated, disclosure, grants }, terms, onRendezvous, onClose }) {
-  const [isCode, showCode] = useState(false)
-  const joined = useNewMembers()
+/** @returns {string[]} */
+const useAddresses = () =>
+  useLive((/** @type {{ status?: { addresses?: string[] } }} */ { status }) => status?.addresses) ?? []
+
+/** @param {{ invite?: Invited, error?: Error, terms: Terms, isChanged: boolean }} props */
+function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
+  const isLoopback = useAddresses().every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address))
+  const steps = useRef(/** @type {HTMLElement | null} */ (null))
+  // The button that creates an invite may be a screen below it.
+  useLayoutEffect(() => void (isChanged || steps.current?.closest('dialog')?.scrollTo(0, 0)), [isChanged])
+  const pending = isChanged
+    ? 'Choose “Create the invite” below.'
+    : error
+      ? 'No invite was created.'
+      : 'Creating the invite …'
   return html`
-    ${
-      joined.length > 0 &&
-      html`<p class="banner" role="status">
-        <strong>${joined.join(', ')} ${joined.length === 1 ? 'has' : 'have'} joined.</strong>
-        <button class="main" onClick=${onClose}>Done</button>
-      </p>`
-    }
-    <ol class="how">
-      <li>Install potluck on the other machine, and run <code>potluck start --open</code> there.</li>
+    <ol class="how" ref=${steps}>
       <li>
-        Choose “Join a cluster” and paste this line, or run it in a terminal.
-        <${Copy} text=${`potluck join ${line}`} what="Command" />
+        Copy this invite.
+        ${invite && !isChanged ? html`<${Copy} text=${`potluck join ${invite.line}`} what="Command" />` : html`<p class="copy quiet" role="status">${pending}</p>`}
       </li>
+      <li>Install potluck on the other machine, and run <code>potluck start --open</code> there.</li>
+      <li>Choose “Join a cluster”, and paste the invite.</li>
     </ol>
-    <p>${terms} ${grants && `It grants access to ${grants.join(', ')}.`} Whoever has it can join, so send it privately. ${role && 'This machine must be running when it is used.'}</p>
-    ${Boolean(rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
-    ${note && html`<p class="banner"><${Message} text=${note} /></p>`}
-    ${
-      disclosure &&
-      html`<div class="banner">
-        <p>The rendezvous connects two homes without an open port. If you turn it on, ${disclosure}. Your other machines need it too.</p>
-        <${Act} run=${onRendezvous}>Turn it on, invite again<//>
-      </div>`
-    }
-    <button aria-expanded=${isCode} onClick=${() => showCode(!isCode)}>${isCode ? 'Hide the QR code' : 'Show it as a QR code'}</button>
-    ${isCode && html`<${QrCode} text=${line} label="QR code of the invite line" />`}
+    ${error && html`<p class="wrong" role="alert"><${Message} text=${error.message} /></p>`}
+    <p class="quiet">
+      The invite admits ${once ? 'one machine' : 'any number of machines'} as ${role}, and ${expiry ? `expires in ${expiry}` : 'does not expire'}.
+      ${!isChanged && invite?.grants && ` It grants access to ${invite.grants.join(', ')}.`}
+      ${' '}Anyone who has it can join, so send it privately. ${invite?.role && 'This machine must be running when it is used.'}
+    </p>
+    ${Boolean(invite?.rotated?.missed.length) && html`<p class="banner care">Start the machines that are offline within 7 days, so that they get the new cluster secret.</p>`}
+    ${invite?.note && isLoopback && html`<p class="banner care">Other machines cannot reach this one. Connect it to a network, or check “Listen addresses” in the settings.</p>`}
+  `
+}
+
+/** @param {Invited & { onRendezvous: () => Promise<void> }} props */
+function Reaching({ disclosure, onRendezvous }) {
+  const port = /\/tcp\/(\d+)/.exec(useAddresses().join(' '))?.[1] ?? 4101
+  return html`
+    <div class="form">
+      <p><strong>This invite does not work outside your local network.</strong></p>
+      ${
+        disclosure
+          ? html`<p>The rendezvous connects two houses without an open port. If you turn it on, ${disclosure}. Your other machines need it too.</p>
+              <${Act} run=${onRendezvous}>Turn on the rendezvous<//>`
+          : html`<p>The rendezvous is on, but has not connected. Try again later.</p>`
+      }
+      <p class="wraps">
+        Or forward TCP port ${port} of your router to this machine. Then enter <code>/ip4/ADDRESS/tcp/${port}</code>, with the
+        router's public address, as “Public addresses” in the <a href=${to('settings')}>settings</a>, and create a new invite.
+      </p>
+      <div>Or rent a small server as a hub, and invite it with:<${Copy} text="potluck invite --hub" what="Hub invitation" /></div>
+    </div>
   `
 }

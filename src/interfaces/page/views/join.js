@@ -29,7 +29,7 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
     if (isForFriend) {
       const result = await ask('setup/apply', { invite: line })
       if (result.unconfirmed)
-        say("No member answers, and the ticket was not used. Try again while your friend's machine is on.")
+        say("No member answers, and the invite was not used. Try again while your friend's machine is on.")
       return result.second ? setSecond(result) : onJoined()
     }
     /** @type {import('../../../api/cluster.ts').Joined} */
@@ -41,9 +41,9 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
   return html`
     <${Form}>
       <${Field} label="Invite" hint="On your other machine, open Machines and choose “Add a machine”." placeholder="potluck join …" isLong value=${line} onChange=${setLine} />
-      ${isForFriend && html`<p class="banner">This ticket is for keeping a friend's encrypted copies, up to 100 GB. They get a second home with its own service, and your own cluster stays as it is.</p>`}
+      ${isForFriend && html`<p class="banner">This invite is for keeping a friend's encrypted copies, up to 100 GB. They get a second home directory with its own service, and your own cluster stays as it is.</p>`}
       ${visible && !isForFriend && html`<${BroughtAlong} ...${visible} />`}
-      ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects homes without an open port: ${preview.disclosure}.</p>`}
+      ${preview?.disclosure && html`<p class="banner care">Joining turns on the rendezvous, which connects houses without an open port: ${preview.disclosure}.</p>`}
       <${Act} class="main" disabled=${line.trim() === '' || isLoading} run=${join}>Join<//>
       ${children}
     <//>`
@@ -62,6 +62,6 @@ function BroughtAlong({ folders, pins, names, keys }) {
   if (things.length === 0) return null
   return html`<p class="banner care">
     Every member of that cluster will be able to read and change <bdi>${things.join(', ')}</bdi>, with earlier versions.
-    ${folders.length > 0 && ' A folder whose name the cluster uses stays apart under a new name.'}
+    ${folders.length > 0 && ' If the cluster has a folder with the same name, yours is renamed.'}
   </p>`
 }

@@ -96,7 +96,7 @@ export function PairDevice({ keys, now, onClose }) {
     return html`
       <${Dialog} title="Pair a phone" onClose=${onClose}>
         <${KeyForm} name=${name} action="Show the code" onSubmit=${create}>
-          <p class="quiet">This opens a port to your home network, for paired devices only. It closes when none is left.</p>
+          <p class="quiet">This opens a port to your local network, for paired devices only. It closes when none is left.</p>
         <//>
       <//>
     `
@@ -107,7 +107,7 @@ export function PairDevice({ keys, now, onClose }) {
     <${Dialog} title=${`Pair ${pairing.name}`} onClose=${onClose}>
       <div role="status" class="pairing-state">
         ${isUsed && html`<span class="seal"><${Icon} name="check" size=${26} /></span><h3>${pairing.name} is paired</h3><p class="quiet">${scopeText(pairing)}. Bookmark the page there to come back to it.</p>`}
-        ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">Nobody used it.</p>`}
+        ${!isUsed && isExpired && html`<h3>This code has expired</h3><p class="quiet">It was not used.</p>`}
       </div>
       ${isUsed && html`<button class="main" onClick=${onClose}>Done</button>`}
       ${!isUsed && (isExpired ? html`<${Act} class="main" run=${() => create(request)}>Show a new code<//>` : html`<${Code} ...${pairing} />`)}

@@ -20,7 +20,7 @@ function useKey() {
   const fields = html`
     <${Field} label="Key of the kit" placeholder="potluckkit1-…" isLong value=${key} onChange=${setKey}
       hint="If the kit names a rendezvous and you have not turned that off, its nodes learn this machine's IP address and whom it connects to." />
-    <${Field} label="Address of a holder" hint="Only if those in the key no longer work." value=${from} onChange=${setFrom} />`
+    <${Field} label="Address of a machine with a copy" hint="Needed only if the addresses in the key no longer work." value=${from} onChange=${setFrom} />`
   return { args: { key: key.trim(), from: from.trim() || undefined }, fields }
 }
 
@@ -34,7 +34,7 @@ export function CheckKitDialog({ onClose }) {
         checked
           ? html`<${Checked} ...${checked} />`
           : html`
-              <p>This asks the holders whether the kit would restore everything without this machine and its house. It changes nothing.</p>
+              <p>This asks the machines with copies whether the kit would restore everything without this machine and its house. It changes nothing.</p>
               ${fields}
               <${Act} class="main" disabled=${!args.key} run=${async () => setChecked(await ask('kit/check', args))}>Check it<//>`
       }
@@ -45,7 +45,9 @@ export function CheckKitDialog({ onClose }) {
 function Checked({ id, state, folders, uncovered, unshared = [], ...rest }) {
   const names = useNames()
   const warnings = [
-    ...(state === 'unconfirmed' ? ['it gets no new keys until a remaining reader confirms it'] : []),
+    ...(state === 'unconfirmed'
+      ? ['the kit gets no new keys until it is confirmed on a machine that can read the folders']
+      : []),
     ...unshared.map(({ message }) => `a restore would lack some changes: ${message}`),
     ...uncovered.map(
       (one) =>
@@ -54,7 +56,7 @@ function Checked({ id, state, folders, uncovered, unshared = [], ...rest }) {
   ]
   return html`
     <p role="status"><strong>The kit ${id} restores ${counted(folders.length, 'folder')}.</strong></p>
-    ${folders.map(({ name, holders }) => html`<p class="wraps"><bdi>${name}</bdi> ${holders.length > 0 ? `is complete on ${names(holders)}` : 'needs several holders at once'}.</p>`)}
+    ${folders.map(({ name, holders }) => html`<p class="wraps"><bdi>${name}</bdi> ${holders.length > 0 ? `is complete on ${names(holders)}` : 'is spread over several machines'}.</p>`)}
     ${warnings.map((text) => html`<p class="banner care"><${Message} text=${text} /></p>`)}
     <${LeftOut} ...${rest} />`
 }

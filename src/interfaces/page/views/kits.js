@@ -18,7 +18,7 @@ import { CheckKitDialog, RestoreKitDialog } from './kit-dialogs.js'
 
 const states = { active: ['well', 'Active'], unconfirmed: ['care', 'Gets no new keys'], revoked: ['calm', 'Revoked'] }
 const changes = {
-  revoke: ['Revoke', 'Holders refuse this kit from then on, and it gets no new keys. This cannot be undone.'],
+  revoke: ['Revoke', 'Your machines refuse this kit from then on, and it gets no new keys. This cannot be undone.'],
   confirm: [
     'Confirm',
     'Do this only if you have this kit and nobody else does. It will open every private folder of this machine.',
@@ -90,10 +90,10 @@ function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, u
   return html`
     <header class="title"><h1>Print this kit now</h1></header>
     <div class="form kit">
-      <p>No machine keeps this key, so <strong>it cannot be shown again</strong>. Store it outside your home.</p>
-      ${folders.length === 0 && html`<p class="banner care">This machine reads no private folder yet. Plain folders are in no kit.</p>`}
-      ${localOnly && html`<p class="banner care">No other machine has an address that is known to work from everywhere, so a restore may need the address of a holder.</p>`}
-      ${unreached.length > 0 && html`<p class="banner care">${names(unreached)} cannot serve this kit before the next connection.</p>`}
+      <p>No machine keeps this key, so <strong>it cannot be shown again</strong>. Store it outside your house.</p>
+      ${folders.length === 0 && html`<p class="banner care">This machine has no private folder yet. A kit restores only private folders.</p>`}
+      ${localOnly && html`<p class="banner care">No other machine has an address that is known to work from everywhere, so a restore may need the address of a machine with a copy.</p>`}
+      ${unreached.length > 0 && html`<p class="banner care">${names(unreached)} will accept this kit only after the next connection.</p>`}
       <div class="buttons">
         <button class="main" onClick=${() => print()}>Print</button>
         <a class="button" download=${`potluck kit ${id}.txt`} href=${`data:text/plain;charset=utf-8,${encodeURIComponent(`${key}\n`)}`}>Save as a file</a>

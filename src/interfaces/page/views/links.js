@@ -24,7 +24,7 @@ export function Links() {
   const end = async ({ url, name }) => {
     await ask('link/rm', { link: url })
     show(undefined)
-    say(`Nobody can open ${name} any more`)
+    say(`The link to ${name} was revoked`)
     await reload()
   }
   const changed = (link) => {
@@ -54,11 +54,11 @@ export function Links() {
   `
 }
 
-const whoText = { everybody: 'Everybody', home: 'Your network', machine: 'This machine' }
+const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
 const endText = ({ expires, password, upload }) =>
   [
-    expires ? `Until ${dateText(expires)}` : 'Until you end it',
+    expires ? `Until ${dateText(expires)}` : 'Until you revoke it',
     ...(password ? ['with a password'] : []),
     ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
     ...(upload
@@ -87,7 +87,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
       ${link.opens === 'home' && html`<p class="quiet">To share it over the internet, put a web server in front of potluck and enter its address as links.url in <a href=${to('settings')}>Settings</a>.</p>`}
       <div class="buttons">
         ${view && html`<a class="button" href=${view} target="_blank" rel="noreferrer">View</a>`}
-        <${Act} class="danger" run=${onEnd}>End this link<//>
+        <${Act} class="danger" run=${onEnd}>Revoke this link<//>
       </div>
     <//>
   `
@@ -95,7 +95,7 @@ function LinkDialog({ link, onChange, onClose, onEnd }) {
 
 const reachText = {
   everybody: 'Anyone who has this link can open it.',
-  home: 'Anyone on your home network who has this link can open it.',
+  home: 'Anyone on your local network who has this link can open it.',
   machine: 'This link opens only on the machine that runs potluck.',
 }
 
@@ -113,7 +113,7 @@ function viewAddressOf({ url, opens }) {
 
 const secretOf = (url) => url.split('/').at(-1)
 
-/** Ports to try in turn for serving links to the home network. The first free one is saved, so that URLs stay valid. */
+/** Ports to try in turn for serving links to the local network. The first free one is saved, so that URLs stay valid. */
 const homePorts = [8103, 8104, 8105, 8106]
 
 async function openToHome([port, ...others] = homePorts) {
@@ -123,7 +123,7 @@ async function openToHome([port, ...others] = homePorts) {
   })
 }
 
-/** Whether links are open to the home network; undefined while loading. It reloads when `after` changes. */
+/** Whether links are open to the local network; undefined while loading. It reloads when `after` changes. */
 function useIsHomeOpen(after) {
   const [isOpen, set] = useState()
   useEffect(() => {
@@ -142,8 +142,8 @@ function OpenToHome({ link, onChange }) {
   if (isOpen === undefined) return undefined
   if (isOpen) return html`<p class="banner care">${sentence(link.note)}</p>`
   return html`
-    <p>To get a QR code for a phone, open links to your home network. This applies to all links of this machine and shows nothing else. The connection is not encrypted.</p>
-    <div class="buttons"><${Act} class="main" run=${open}>Open to my home network<//></div>
+    <p>To get a QR code for a phone, open links to your local network. This applies to all links of this machine and shows nothing else. The connection is not encrypted.</p>
+    <div class="buttons"><${Act} class="main" run=${open}>Open to my local network<//></div>
   `
 }
 
@@ -153,14 +153,14 @@ function CloseToHome({ links, onChange }) {
     await onChange()
   }
   if (!useIsHomeOpen(links)) return undefined
-  return html`<p class="banner"><span>Links are open to your home network.</span><${Act} run=${close}>Turn off<//></p>`
+  return html`<p class="banner"><span>Links are open to your local network.</span><${Act} run=${close}>Turn off<//></p>`
 }
 
 const spans = [
   ['A day', 1],
   ['A week', 7],
   ['A month', 30],
-  ['Until you end it', 0],
+  ['Until you revoke it', 0],
 ]
 
 /** The dialog that creates a link to `linkTo` and then shows it. `name` is the title that visitors see. */
@@ -187,24 +187,24 @@ function MakeLink({ linkTo, name, upload, onClose }) {
   }
   if (link) return html`<${LinkDialog} link=${link} onChange=${set} onClose=${onClose} onEnd=${end} />`
   return html`
-    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Show ${name} to somebody`} onClose=${onClose}>
+    <${Dialog} title=${upload ? `Ask for files for ${name}` : `Share ${name} with a link`} onClose=${onClose}>
       ${
         upload
           ? html`<p>Whoever has the link can send files into this directory. They do not need potluck, and cannot see or replace what is there.</p>
-              <${Field} label="How much in all?" value=${maxSize} onChange=${limit} />`
+              <${Field} label="Total size limit" value=${maxSize} onChange=${limit} />`
           : html`<p>Whoever has the link can look at it and download it. They do not need potluck, and can change nothing.</p>`
       }
       <label>
-        How long?
+        Valid for
         <select value=${days} onChange=${(event) => choose(Number(event.target.value))}>
           ${spans.filter(([, days]) => days > 0 || !upload).map(([text, days]) => html`<option value=${days}>${text}</option>`)}
         </select>
       </label>
       <label>
-        Password, if you want one
+        Password (optional)
         <input type="text" autocomplete="off" value=${password} onInput=${(event) => type(event.target.value)} />
       </label>
-      <div class="buttons"><${Act} class="main" run=${make}>Make the link<//></div>
+      <div class="buttons"><${Act} class="main" run=${make}>Create the link<//></div>
     <//>
   `
 }

@@ -2,13 +2,14 @@
 // first shows how much data would be copied.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
+import { problemHeadline } from '../headlines.js'
 import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
+import { Advice, useViewer } from '../parts/headline.js'
 import { isAway, nameOf, spaceText } from '../parts/members.js'
-import { Message } from '../parts/message.js'
 import { say, sayWrong } from '../parts/notice.js'
 import { presenceText } from '../parts/presence.js'
-import { AdminOnly, useRole } from '../parts/roles.js'
+import { AdminOnly } from '../parts/roles.js'
 import { ask, follow } from '../peer.js'
 import { to } from '../place.js'
 import { capital, counted, momentText, sentence, sizeText } from '../words.js'
@@ -21,24 +22,25 @@ export function Machine({ member, problems, isLost, onClose }) {
     ask('peers').then(set, sayWrong)
   }, [])
   const name = nameOf(member)
-  const { isAdmin } = useRole()
+  const viewer = useViewer()
+  const { isAdmin } = viewer
   if (way === 'role') return html`<${RoleDialog} member=${member} onClose=${() => choose(undefined)} />`
   if (way) return html`<${RemovalDialog} ...${ways[way](member)} onClose=${onClose} />`
   const { self, zone, trouble, role = 'admin', addresses, lastSeen } = member
-  const own = problems.filter(({ peerId }) => peerId === member.peerId)
+  const own = problems.filter(({ peerId }) => peerId === member.peerId).map((one) => problemHeadline(one, viewer))
   return html`
     <${Dialog} title=${name} onClose=${onClose}>
-      ${trouble && html`<p class="banner ill">${sentence(trouble)}</p>`}
-      ${!trouble && own.map(({ id, message, mend }) => html`<p key=${id} class="banner ill"><${Message} text=${`${message}; ${mend}`} /></p>`)}
+      ${trouble && html`<p class="banner care">${sentence(trouble)}</p>`}
+      ${!trouble && own.map((one) => html`<div class="banner care problem"><h3>${one.title}</h3><${Advice} ...${one} way=${undefined} /></div>`)}
       <dl class="about">
         <div><dt>Role</dt><dd>${capital(role)}</dd></div>
-        <div><dt>Presence</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'}</dd></div>
+        <div><dt>Availability</dt><dd>${member.presence ? capital(presenceText(member)) : 'Not set; choose it in the settings of that machine'}</dd></div>
         <div><dt>Last seen</dt><dd>${!isAway(member) ? 'Now' : lastSeen ? momentText(lastSeen) : 'Not known'}</dd></div>
         <div><dt>Zone</dt><dd>${zone}</dd></div>
         <div><dt>Space</dt><dd>${spaceText(member)}</dd></div>
-        <div><dt>Reached</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
+        <div><dt>Connection</dt><dd>${self ? 'This is the machine that shows this page' : reachedText(member, connections)}</dd></div>
         ${addresses.length > 0 && html`<div><dt>Address</dt><dd class="key">${addresses.slice(0, 4).map((one) => html`<div>${one}</div>`)}</dd></div>`}
-        <div><dt>Key</dt><dd class="key">${member.peerId}</dd></div>
+        <div><dt>Peer ID</dt><dd class="key">${member.peerId}</dd></div>
       </dl>
       <div class="buttons">
         <a class="button" href=${to('home', 'risk', member.peerId)}>What if it died?</a>
@@ -49,8 +51,8 @@ export function Machine({ member, problems, isLost, onClose }) {
                 <a class="button" href=${to('settings')}>Name, zone and space</a>
                 <button onClick=${() => choose('leave')}>Leave the cluster</button>`
             : html`
-                <button disabled=${!isAdmin} onClick=${() => choose('forget')}>It is lost</button>
-                <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Shut it out</button>`
+                <button disabled=${!isAdmin} onClick=${() => choose('forget')}>Forget (lost) …</button>
+                <button disabled=${!isAdmin} onClick=${() => choose('exclude')}>Exclude (stolen) …</button>`
         }
       </div>
       <${AdminOnly} action="change roles or remove machines" />
@@ -71,7 +73,7 @@ function reachedText(member, connections) {
 const ways = {
   leave: () => ({
     title: 'Leave the cluster?',
-    text: 'This machine first hands over what it keeps for others. Its own files stay where they are. Access keys that it made stop working.',
+    text: 'This machine first moves the copies that it keeps to other machines. Its own files stay where they are. Access keys that it made stop working.',
     preview: 'leave',
     verb: 'Leave',
     run: async () => {
@@ -82,19 +84,19 @@ const ways = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'The other machines replace its copies. If it is only away, do nothing: it catches up when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
+    text: 'The other machines replace its copies. If it is only offline, do nothing: it catches up when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
     run: () => ask('forget', { peer: member.peerId, acceptLoss: true }),
     done: `${nameOf(member)} is forgotten`,
   }),
   exclude: (member) => ({
-    title: `Shut out ${nameOf(member)}?`,
+    title: `Exclude ${nameOf(member)}?`,
     text: 'Use this for a machine that was stolen or sold. All other machines get a new secret, so that it cannot connect any more. What it has on its disk stays readable to whoever has it.',
     preview: `forget=${member.peerId}`,
-    verb: 'Shut it out',
+    verb: 'Exclude it',
     run: () => ask('rotate', { exclude: [member.peerId] }),
-    done: `${nameOf(member)} is shut out`,
+    done: `${nameOf(member)} is excluded`,
   }),
 }
 
@@ -111,14 +113,14 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
   return html`
     <${Dialog} title=${title} onClose=${onClose}>
       <p>${text}</p>
-      <p class="banner" role="status">${moved ? movedText(moved) : 'Working out what would move …'}</p>
+      <p class="banner" role="status">${moved ? movedText(moved) : 'Calculating how much data would be copied …'}</p>
       <div class="buttons"><${Act} class="danger" run=${go}>${verb}<//><button onClick=${onClose}>Cancel</button></div>
     <//>
   `
 }
 
 function movedText({ why, pins, bytes, short, unreached }) {
-  if (why) return `What would move is not known: ${why}.`
+  if (why) return `The amount of data to copy is unknown: ${why}.`
   const moved = pins === 0 ? 'Nothing has to be copied.' : `Up to ${sizeText(bytes)} are copied to other machines.`
   const lacking = short > 0 ? ` ${counted(short, 'item')} will have fewer copies than you wanted.` : ''
   const unsure = unreached.length > 0 ? ' There may be more: not all machines answered.' : ''

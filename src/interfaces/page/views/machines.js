@@ -3,7 +3,7 @@ import { html } from 'htm/preact'
 import { useLive, useNow } from '../live.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
-import { isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
+import { Dot, DotLegend, isAway, nameOf, SpaceBar, spaceText, zonesOf } from '../parts/members.js'
 import { isMissed, presenceText, seenText } from '../parts/presence.js'
 import { AdminOnly, useRole } from '../parts/roles.js'
 import { go, to } from '../place.js'
@@ -23,11 +23,11 @@ export function Machines({ names: [chosen, way] }) {
   const problems = useLive((live) => live.status?.problems) ?? []
   const now = useNow()
   if (!members) return html`<p class="quiet" role="status">Looking for your machines …</p>`
-  const zones = zonesOf(members)
   const one = members.find(({ peerId }) => peerId === chosen)
   const sorted = members
     .filter(({ state }) => state !== 'left')
     .toSorted((a, b) => b.self - a.self || isAway(a) - isAway(b) || compareNames(nameOf(a), nameOf(b)))
+  const zones = zonesOf(sorted)
   return html`
     <header class="title">
       <h1>Machines</h1>
@@ -36,15 +36,15 @@ export function Machines({ names: [chosen, way] }) {
         <button disabled=${!isAdmin} onClick=${show('friend')}>Invite a friend</button>
         <button onClick=${show('join')}>Join a cluster</button>
         ${role !== 'storage' && html`<a class="button" href=${to('home', 'kits')}>Recovery kits</a>`}
-        <a class="button" href=${to('devices')}>Phones and access keys</a>
       </div>
     </header>
+    <p class="quiet hint">Machines are the computers that run potluck and keep copies. To use a phone, <a href=${to('devices')}>pair it</a>.</p>
     <ul class="card rows list">
       ${sorted.map(
         (member) => html`
           <li key=${member.peerId}>
             <a href=${to('machines', member.peerId)}>
-              <i class=${`dot zone-${zones.indexOf(member.zone) % 6}`}></i>
+              <${Dot} member=${member} zones=${zones} />
               <span class="name">
                 ${nameOf(member)}
                 <small>${aboutText(member, now)}</small>
@@ -55,6 +55,7 @@ export function Machines({ names: [chosen, way] }) {
           </li>`,
       )}
     </ul>
+    <${DotLegend} members=${sorted} />
     <div class="hint"><${AdminOnly} action="add or remove machines and change roles" /></div>
     ${members.length < 2 && html`<p class="hint">With a second machine your files survive the loss of one of them.</p>`}
     ${chosen === 'friend' && html`<${FriendDialog} onClose=${show()} />`}
@@ -65,19 +66,24 @@ export function Machines({ names: [chosen, way] }) {
 }
 
 function aboutText(member, now) {
-  const parts = [member.self ? 'This machine, zone' : 'Zone', member.zone].join(' ')
-  return [parts, member.role ?? 'admin', presenceText(member), isAway(member) && seenText(member, now)]
+  const parts = [member.self ? 'This machine, zone' : 'Zone', `“${member.zone}”`].join(' ')
+  return [
+    parts,
+    member.role ?? 'admin',
+    member.presence && presenceText(member),
+    isAway(member) && seenText(member, now),
+  ]
     .filter(Boolean)
     .join(', ')
 }
 
 function stateOf(member, members, problems) {
   const own = problems.filter(({ peerId }) => peerId === member.peerId)
-  if (own.some(({ kind }) => kind === 'absent')) return ['ill', 'Gone']
-  if (member.trouble || own.length > 0) return ['ill', 'Needs you']
+  if (own.some(({ kind }) => kind === 'absent')) return ['ill', 'Offline too long']
+  if (member.trouble || own.length > 0) return ['ill', 'Needs attention']
   if (member.state === 'leaving') return ['busy', 'Leaving']
-  if (!isAway(member)) return ['well', 'Here']
-  return [isMissed(member, members) ? 'care' : 'calm', 'Away']
+  if (!isAway(member)) return ['well', 'Online']
+  return [isMissed(member, members) ? 'care' : 'calm', 'Offline']
 }
 
 function Presence({ member, members, problems }) {

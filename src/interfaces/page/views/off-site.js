@@ -1,36 +1,70 @@
 // The card on Home that says what has no copy in another house, and asks for the zone of a storage machine that has none.
-// The messages come from the peer.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'
 import { Field } from '../parts/fields.js'
-import { Message } from '../parts/message.js'
+import { useViewer } from '../parts/headline.js'
 import { ask } from '../peer.js'
+import { to } from '../place.js'
+import { counted } from '../words.js'
+import { useNames } from './folder-private.js'
 
 const listed = 7
 
+const reasons = {
+  plain: 'Storage machines keep only private folders.',
+  excluded: 'Only one zone keeps copies. Keep the whole folder on a machine in a second zone.',
+  single: 'The number of copies is set to one.',
+  room: 'The machines in other zones are full.',
+  failing: 'The copy in another zone could not be proven.',
+  zones: 'A zone is unnamed or misspelled. Check “Zone” in the settings of each machine.',
+  away: 'A machine that must send or receive the copy is offline.',
+  copying: 'The copy is being made.',
+}
+
+/** @param {string} machines */
+const warningTexts = (machines) => ({
+  unnamed: `The copies on ${machines} do not count as off-site until “Zone” is set in the settings there.`,
+  case: `The zones of ${machines} differ only in upper and lower case. Give each house one name in the settings.`,
+  unreported: `${machines} has not answered, so this list may be incomplete. Update potluck there if it runs an earlier release.`,
+})
+
 /** @param {{ offSite: import('../../../api/off-site.ts').OffSite, self: string }} props */
 export function OffSite({ offSite: { zones, missing, warnings }, self }) {
+  const names = useNames()
   const isComplete = zones.length > 1 && missing.length === 0 && !warnings.some(({ kind }) => kind === 'unreported')
   const isUnnamed = warnings.some(({ kind, peers }) => kind === 'unnamed' && peers[0] === self)
   return html`
     <section class="card form" aria-labelledby="off-site">
       <h2 id="off-site">Off-site copies</h2>
-      ${isComplete && html`<p class="quiet">Nothing was found without a copy in a second zone. The zones are <bdi>${zones.join(', ')}</bdi>.</p>`}
-      ${[...warnings, ...missing.slice(0, listed)].map(
-        ({ message, mend }) =>
-          html`<p key=${message}><${Message} text=${message} /> ${mend && html`<span class="quiet"><${Message} text=${mend} /></span>`}</p>`,
-      )}
-      ${missing.length > listed && html`<p class="quiet"><code>potluck status --verbose</code> lists ${missing.length - listed} more.</p>`}
+      ${isComplete && html`<p class="quiet">No missing off-site copy was found. The zones are <bdi>${zones.join(', ')}</bdi>.</p>`}
+      ${warnings.map(({ kind, peers }) => html`<p>${warningTexts(names(peers))[kind]}</p>`)}
+      ${missing.slice(0, listed).map((lack) => html`<${Lack} ...${lack} />`)}
+      ${missing.length > listed && html`<details class="extras"><summary>${missing.length - listed} more</summary>${missing.slice(listed).map((lack) => html`<${Lack} ...${lack} />`)}</details>`}
       ${isUnnamed && html`<${NameZone} />`}
     </section>
+  `
+}
+
+/** @param {import('../../../api/off-site.ts').OffSiteLack} props */
+function Lack({ folder, kind, count, cause, accepted }) {
+  const { isAdmin, isPrivate } = useViewer()
+  if (cause === 'plain' && isPrivate(folder))
+    return html`<p class="wraps">A second, unencrypted <a href=${to('folders')}>folder</a> named ${folder} has no off-site copy.</p>`
+  const mayConvert = isAdmin && cause === 'plain' && folder !== undefined && !accepted
+  return html`
+    <p class="wraps">
+      ${folder === undefined ? counted(count, kind) : `The folder ${folder}`} ${count > 1 ? 'have' : 'has'} no off-site copy.
+      ${' '}<span class="quiet">${reasons[cause]}</span>
+      ${mayConvert && html` <a href=${to('home', 'private', folder)}>Make it private</a>, or list it in the <a href=${to('settings')}>settings</a> as needing none.`}
+    </p>
   `
 }
 
 function NameZone() {
   const [zone, setZone] = useState('')
   return html`
-    <${Field} label="Where does this machine stand?" hint="A name for the house, such as “cabin”." value=${zone} onChange=${setZone} />
+    <${Field} label="Where is this machine?" hint="A name for the house, such as “cabin”." value=${zone} onChange=${setZone} />
     <div class="buttons">
       <${Act} disabled=${zone.trim() === ''} run=${() => ask('config', { key: 'zone', value: zone })}>Name the zone<//>
     </div>

@@ -1,11 +1,12 @@
-// "What would I lose if this machine died?", for this machine, another member or a zone. It shows the peer's risk report, and calls
-// nothing safe that the report has not proven.
+// "What if this machine died?", for this machine, another member or a zone. It shows the peer's risk report by folder,
+// and calls nothing safe that the report has not proven.
 import { html } from 'htm/preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { useAnswer } from '../parts/answer.js'
 import { Icon } from '../parts/icon.js'
 import { Message } from '../parts/message.js'
 import { to } from '../place.js'
+import { fatesOf } from '../risk-folders.js'
 import { describeFinding, obstacleText } from '../risk-words.js'
 import { counted, momentText, sentence, spanText } from '../words.js'
 
@@ -13,9 +14,18 @@ import { counted, momentText, sentence, spanText } from '../words.js'
 
 const verdicts = {
   loss: { tone: 'ill', icon: 'alert', title: 'You would lose data', label: 'Would be lost' },
-  unknown: { tone: 'care', icon: 'clock', title: 'Unknown: some proof is missing', label: 'Unknown' },
-  access: { tone: 'care', icon: 'alert', title: 'No data, but you would lose access', label: 'Access' },
-  nothing: { tone: 'well', icon: 'check', title: 'Nothing', label: '' },
+  unknown: { tone: 'care', icon: 'clock', title: 'Not everything is proven safe', label: 'Unknown' },
+  access: { tone: 'care', icon: 'alert', title: 'Your data would survive, but you would lose access', label: '' },
+  nothing: { tone: 'well', icon: 'check', title: 'You would lose nothing', label: '' },
+}
+
+const fates = {
+  locked: ['ill', 'Does not come back'],
+  loss: ['ill', 'Data would be lost'],
+  unknown: ['care', 'Unknown'],
+  withKey: ['well', 'Comes back with your kit or key'],
+  back: ['well', 'Comes back'],
+  unaffected: ['calm', 'No loss found'],
 }
 
 /** @param {{ machine?: string, zone?: string }} props */
@@ -28,7 +38,7 @@ export function Risk({ machine, zone }) {
     <div class="risk">
       <nav class="trail" aria-label="Where you are"><a href=${to()}>Home</a></nav>
       <header class="title">
-        <h1>What would I lose if ${zone === undefined ? `${subject} died` : html`<bdi>${zone}</bdi> burned down`}?</h1>
+        <h1>What if ${zone === undefined ? `${subject} died` : report?.self === false ? `zone “${zone}” burned` : 'this house burned'}?</h1>
         <button disabled=${isLoading} aria-busy=${isLoading ? 'true' : undefined} onClick=${reload}>Check again</button>
       </header>
       <div role="status">
@@ -43,10 +53,9 @@ export function Risk({ machine, zone }) {
       ${
         report &&
         !isLoading &&
-        html`<div class="stack">${report.findings.map((finding) => html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} isZone=${report.zone !== undefined} />`)}</div>
+        html`<${Results} report=${report} />
           <p class="hint quiet">
-            ${report.machines && `Lost with it: ${report.machines.join(', ')}. `}
-            A copy counts if it is on another machine that is online, and its proof is at most ${spanText(report.proofAgeMs)} old. The
+            A copy counts if it is on another machine that is online, and was proven in the last ${spanText(report.proofAgeMs)}. The
             files of lean and partial folders never count. Ignored files, files outside your folders, and the trash are not checked.
           </p>`
       }
@@ -55,10 +64,11 @@ export function Risk({ machine, zone }) {
 }
 
 /** @param {{ report: RiskReport }} props */
-function Verdict({ report: { verdict, at, checked } }) {
+function Verdict({ report: { verdict, at, checked, zone, machines } }) {
   const { tone, icon, title } = verdicts[verdict]
   const { folders, pins, names } = checked
-  const scope = `${counted(folders, 'folder')}, ${counted(pins, 'pin')} and ${counted(names, 'name')}`
+  const counts = Object.entries({ folder: folders, pin: pins, name: names }).filter(([, count]) => count > 0)
+  const scope = counts.map(([noun, count]) => counted(count, noun)).join(', ')
   const isProven = verdict === 'nothing' || verdict === 'access'
   const evidence =
     folders + pins + names === 0
@@ -67,26 +77,62 @@ function Verdict({ report: { verdict, at, checked } }) {
   return html`
     <div class=${`safety ${tone}`}>
       <span class="seal"><${Icon} name=${icon} size=${28} /></span>
-      <div><h2>${title}</h2><p class="quiet">${evidence}</p></div>
+      <div>
+        <h2>${title}</h2>
+        ${machines && html`<p>This assumes the loss of zone “${zone}” (${machines.join(', ')}).</p>`}
+        <p class="quiet">${evidence}</p>
+      </div>
     </div>
   `
 }
 
+/** @param {{ report: RiskReport }} props */
+function Results({ report }) {
+  const general = report.findings.filter(({ folder }) => folder === undefined)
+  const isPartial = general.some(({ kind }) => kind === 'remote')
+  const show = (/** @type {RiskReport['findings'][number]} */ finding) =>
+    html`<${Finding} finding=${finding} itemsMax=${report.itemsMax} isZone=${report.zone !== undefined} />`
+  return html`
+    <div class="stack">
+      ${fatesOf(report).map(
+        ({ name, fate, holders, findings }) => html`
+          <section key=${name} class="card form" aria-label=${`Folder ${name}`}>
+            <header>
+              <${Icon} name="folder" size=${24} /><h3>${name}</h3>
+              <span class=${`state ${fates[fate][0]}`}>${fates[fate][1]}</span>
+            </header>
+            <p>${sourceText(fate, holders.join(', '))} ${isPartial && fates[fate][0] !== 'ill' && 'Changes that other machines have not sent yet are not included.'}</p>
+            ${findings.map(show)}
+          </section>`,
+      )}
+      ${general.length > 0 && html`<section class="card form"><h3>Other findings</h3>${general.map(show)}</section>`}
+    </div>
+  `
+}
+
+/**
+ * @param {import('../risk-folders.js').Fate} fate
+ * @param {string} holders
+ */
+function sourceText(fate, holders) {
+  if (fate === 'unaffected') return 'The check found no files in this folder that would be lost.'
+  if (holders === '') return 'No proven copy was found on a machine that would survive.'
+  if (fate === 'locked') return `The data on ${holders} is encrypted, and you could not open it.`
+  if (fate === 'back' || fate === 'withKey') return `Its files come back from ${holders}.`
+  return `Some of its data is proven on ${holders}.`
+}
+
 /** @param {{ finding: import('../../../api/risk.ts').RiskFinding, itemsMax: number, isZone: boolean }} props */
 function Finding({ finding, itemsMax, isZone }) {
-  const { severity, folder, count, items, obstacles, why } = finding
+  const { severity, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding, isZone)
   // An `offline` obstacle already explains an `untracked` one, so that is omitted.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax
   return html`
-    <section class="card form">
-      <p class="facts">
-        <span class=${`state ${verdicts[severity].tone}`}>${verdicts[severity].label}</span>
-        ${folder !== undefined && html`<span class="quiet wraps">Folder <bdi>${folder}</bdi></span>`}
-      </p>
-      <h3>${title}</h3>
+    <div class="form finding">
+      <h4>${severity !== 'access' && html`<span class=${verdicts[severity].tone}>${verdicts[severity].label}: </span>`}${title}</h4>
       ${why && html`<p><${Message} text=${why} /></p>`}
       ${distinct.map((obstacle) => html`<p>${obstacleText(obstacle)}</p>`)}
       ${advice && html`<p>${advice}</p>`}
@@ -98,6 +144,6 @@ function Finding({ finding, itemsMax, isZone }) {
         </details>`
       }
       ${link && html`<div class="buttons"><a class="button" href=${link[1]}>${link[0]}</a></div>`}
-    </section>
+    </div>
   `
 }

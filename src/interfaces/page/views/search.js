@@ -68,8 +68,8 @@ function Match({ kind, name, ref, folder, path, size }) {
   const where = folder
     ? ['In', [folder, ...above].join(' / ')].join(' ')
     : kind === 'name'
-      ? 'A name of your cluster'
-      : 'Kept content'
+      ? 'A name in your cluster'
+      : 'Pinned content'
   const content = html`
     <${Icon} name=${icon} size=${22} />
     <span class="name">${name}<small>${where}</small></span>

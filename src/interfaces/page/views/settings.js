@@ -7,6 +7,7 @@ import { AlertTest } from '../parts/alert-test.js'
 import { Autostart } from '../parts/autostart.js'
 import { useNewest } from '../parts/newest.js'
 import { say, sayWrong } from '../parts/notice.js'
+import { presenceChoices } from '../parts/presence.js'
 import { ask } from '../peer.js'
 import { to } from '../place.js'
 import { sentence } from '../words.js'
@@ -16,13 +17,13 @@ import { Disks } from './disks.js'
 const everyday = {
   name: ['Name', 'your other machines show this name'],
   presence: [
-    'Stays on',
-    'always for a NAS, which is reported when it is gone; sometimes for a laptop, which nothing waits for',
+    'Availability',
+    'an always-on machine, such as a NAS, is reported if it stays offline; a laptop is often off',
   ],
   capacity: ['Space for others', 'how much this machine keeps for the others, such as 500GB'],
   'alerts.url': [
     'Alert address',
-    'an ntfy topic, or a webhook of Slack, Mattermost, Discord or Gotify, that is told of problems',
+    'an ntfy topic, or a webhook of Slack, Mattermost, Discord or Gotify, that receives alerts',
   ],
 }
 
@@ -30,9 +31,9 @@ const groups = [
   {
     title: 'Alerts',
     labels: {
-      'alerts.format': 'Form of alerts',
+      'alerts.format': 'Alert format',
       'alerts.heartbeat': 'Heartbeat address',
-      'alerts.after': 'Report a machine after',
+      'alerts.after': 'Report an offline machine after',
       'alerts.desktop': 'Notifications on this desktop',
     },
   },
@@ -45,22 +46,22 @@ const groups = [
       'offsite.except': 'Folders that need no off-site copy',
       'lock.max': 'Longest lock',
       'lock.rescue': 'Give locked folders to revoked kits',
-      'repair.grace': 'Wait for a machine that is away',
-      'repair.sleep': 'Wait for a machine that sleeps',
+      'repair.grace': 'Wait for an offline machine',
+      'repair.sleep': 'Wait for a machine that is often off',
       'repair.rate': 'Speed of fetching copies',
-      'repair.concurrency': 'Contents fetched at a time',
+      'repair.concurrency': 'Parallel downloads of copies',
       priority: 'CPU priority',
     },
   },
   {
-    title: 'How others reach it',
+    title: 'Network',
     labels: {
       upnp: 'Ask the router for a port',
       rendezvous: 'Connect without an open port',
       mdns: 'Find machines in the same network',
-      listen: 'Listens at',
-      announce: 'Addresses to tell others',
-      bootstrap: 'Machines to meet others through',
+      listen: 'Listen addresses',
+      announce: 'Public addresses',
+      bootstrap: 'Machines to contact at startup',
       hubs: 'Hubs to ask',
       hub: 'Be a hub',
       'relay.rate': 'Speed of relaying for others',
@@ -136,7 +137,7 @@ function Setting({ name, label, explain, value, next, kind, choices, atOnce, onS
       <div>
         <label for=${id}>${label}</label>
         <p class="quiet" id=${`${id}-why`}>${sentence(explain.replaceAll('`', ''))}</p>
-        ${next !== undefined && html`<p class="quiet"><span class="state busy">From the next start on</span></p>`}
+        ${next !== undefined && html`<p class="quiet"><span class="state busy">Applies after a restart</span></p>`}
       </div>
       <div class="input">
         <${Input} id=${id} kind=${kind} choices=${choices} value=${typed} onType=${type} onChoose=${(given) => save(given).catch(sayWrong)} />
@@ -154,7 +155,7 @@ function Input({ id, kind, choices, value, onType, onChoose }) {
   if (kind === 'choice')
     return html`
       <select ...${common} value=${value} onChange=${(event) => onChoose(event.target.value)}>
-        ${choices.map((choice) => html`<option value=${choice}>${choice || 'not set'}</option>`)}
+        ${choices.map((choice) => html`<option value=${choice}>${(id === 'set-presence' && presenceChoices.find((one) => one.value === choice)?.label) || choice || 'Not set'}</option>`)}
       </select>`
   const hint = id.startsWith('set-limit.') ? '2MB' : ({ list: 'None', size: '500GB', time: '12h' }[kind] ?? '')
   const mode = kind === 'number' ? 'numeric' : 'text'

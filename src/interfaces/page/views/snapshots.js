@@ -6,6 +6,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
 import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
+import { Copy } from '../parts/copy.js'
 import { Dialog } from '../parts/dialog.js'
 import { Message } from '../parts/message.js'
 import { say, sayWrong } from '../parts/notice.js'
@@ -40,7 +41,7 @@ export function Snapshots({ name, folder, isReadOnly }) {
     const taken = await ask('folder/snapshot', { name, label: label.trim(), lockMs })
     setLabel('')
     reload()
-    say(`Snapshot ${taken.label} is kept`)
+    say(`Snapshot ${taken.label} was taken`)
     for (const { message } of taken.unshared ?? [])
       sayWrong({ message: `The snapshot lacks some changes in ${message}` })
   }
@@ -61,7 +62,7 @@ export function Snapshots({ name, folder, isReadOnly }) {
   return html`
     <form class="retention snapshot-form" onSubmit=${stay}>
       <h2><label for="snapshot-label">Take a snapshot</label></h2>
-      <p class="quiet">It keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
+      <p class="quiet">A snapshot keeps the folder as it is now until an admin removes it, and takes only the space of what changes later.</p>
       <div class="buttons">
         <input id="snapshot-label" type="text" placeholder="Label, such as before-cleanup" value=${label} onInput=${typing(setLabel)} />
         <${Act} class="main" disabled=${label.trim() === ''} run=${() => take(undefined)}>Take snapshot<//>
@@ -183,7 +184,8 @@ export function MassChange({ name, change, isReadOnly }) {
     <section class="banner care mass-change" role="alert">
       <div>
         <p><strong>${deleted + rewritten} of ${counted(files, 'file')} were ${verb}</strong>${machine && ` on ${machine}`}, from ${timeText(at)}.</p>
-        <p>The state before that is kept${local && ' on this machine'}. To undo it: <code>${undo}</code></p>
+        <p>The state before that is kept${local && ' on this machine'}.</p>
+        ${isReadOnly && html`<p>To undo the change, run this on a machine that can change the folder:</p><${Copy} text=${undo} what="Command" />`}
       </div>
       <div class="buttons">
         <button class="main" onClick=${() => show({ View: Changes })}>${isReadOnly ? 'Show the files' : 'Review and undo'} …</button>

@@ -98,7 +98,7 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
   const restore = async ({ at }) => {
     await ask('folder/restore', { name: await exactName(name), file, atMs: new Date(at).getTime() })
     show(undefined)
-    say(`${entry.name} is as it was ${momentText(at)}`)
+    say(`${entry.name} was restored to the version of ${momentText(at)}`)
   }
   const real = changes.filter(({ suspect }) => !suspect)
   // Hide a version from before a rename if another file then had this path: a restore would bring back that file.

@@ -9,8 +9,8 @@ test('a visitor sends files to a link that the page has made', { skip: noBrowser
   const { page } = await viewer.look()
   await page.evaluate(() => location.assign('#/folders/party'))
   await page.getByRole('button', { name: 'Ask for files' }).click()
-  await page.getByLabel('How much in all?').fill('10 B')
-  await page.getByRole('button', { name: 'Make the link' }).click()
+  await page.getByLabel('Total size limit').fill('10 B')
+  await page.getByRole('button', { name: 'Create the link' }).click()
   await page.getByText('It receives files').waitFor()
   const [{ url }] = await Array.fromAsync(viewer.peer.links.list())
 
@@ -40,6 +40,9 @@ test('Home names a folder without an off-site copy, and what would burn', { skip
   await card.getByText('The folder films has no off-site copy').waitFor()
   assert.deepEqual(await findingsOf(page), [])
   await page.getByRole('link', { name: 'What if this house burned?' }).click()
-  await page.getByText(/1 file .* with no copy in another zone/).waitFor()
+  await page
+    .getByRole('region', { name: 'Folder films' })
+    .getByText(/1 file .* with no copy in another zone/)
+    .waitFor()
   assert.deepEqual(errors, [])
 })

@@ -1,0 +1,38 @@
+// Arranges a risk report by folder: whether each folder would come back after the loss, and from where. Pure.
+
+/** @typedef {import('../../api/risk.ts').RiskReport} RiskReport */
+/** @typedef {import('../../api/risk.ts').RiskFinding} RiskFinding */
+/** @typedef {'locked' | 'loss' | 'unknown' | 'withKey' | 'back' | 'unaffected'} Fate */
+
+/**
+ * The folders with findings come first, the most severe at the top. Folders with the same name share one entry,
+ * because findings identify a folder only by its name.
+ * @param {Pick<RiskReport, 'folders' | 'findings'>} report
+ */
+export function fatesOf({ folders = [], findings }) {
+  const names = new Set([...findings.flatMap(({ folder }) => folder ?? []), ...folders.map(({ name }) => name)])
+  const general = new Set(findings.flatMap(({ folder, kind }) => (folder === undefined ? kind : [])))
+  return Array.from(names, (name) => {
+    const own = findings.filter(({ folder }) => folder === name)
+    const named = folders.filter((folder) => folder.name === name)
+    const holders = [...new Set(named.flatMap((folder) => folder.holders))]
+    const isComplete = holders.length > 0 && named.every(({ complete }) => complete)
+    // The finding `records` concerns only plain folders.
+    const isDoubted = general.has('unchecked') || (general.has('records') && named.some((folder) => !folder.private))
+    return { name, holders, findings: own, fate: fateOf(own, { isComplete, isDoubted }) }
+  })
+}
+
+/**
+ * @param {RiskFinding[]} findings
+ * @param {{ isComplete: boolean, isDoubted: boolean }} evidence
+ * @returns {Fate}
+ */
+function fateOf(findings, { isComplete, isDoubted }) {
+  const losses = findings.filter(({ severity }) => severity === 'loss')
+  if (losses.length > 0) return losses.some(({ kind }) => kind === 'soleReader') ? 'locked' : 'loss'
+  if (isDoubted || findings.some(({ severity }) => severity === 'unknown')) return 'unknown'
+  // Without findings and without copies, the folder is empty, or the lost machines have no part of it.
+  if (!isComplete) return 'unaffected'
+  return findings.length > 0 ? 'withKey' : 'back'
+}
