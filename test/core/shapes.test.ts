@@ -46,7 +46,7 @@ test('a long sentence is truncated, and other invalid fields are refused by name
     [['tell', new Uint8Array(300), 1], /over the size limit/],
   ]
   for (const [value, why] of wrong) assert.throws(() => requests.decode(encode(value)), why)
-  assert.throws(() => requests.decode(new Uint8Array([0xff])), /no DAG-CBOR/)
+  assert.throws(() => requests.decode(new Uint8Array([0xff])), /not DAG-CBOR/)
 })
 
 test('peers of other releases understand each other', () => {
