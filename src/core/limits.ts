@@ -8,8 +8,6 @@
 // and src/network/p2p. Not included are 8 MiB for each call stream between members (`callAnswersBytesMax`), and
 // incomplete messages, which libp2p's DHT keeps for 10 s.
 
-import { openAtMost } from '../base/open-files.ts'
-
 const KiB = 1024
 const MiB = 1024 * KiB
 
@@ -62,8 +60,6 @@ export const limits = {
   readAheadBlocks: 8,
   /** Files read or written at the same time: hides the disk's latency, and stays far from the limit of open files. */
   filesInFlightMax: 16,
-  /** Users' files open for reading across all operations, and as many for writing. The store needs descriptors too. */
-  userFilesOpenMax: openAtMost(100_000, 1 / 8),
   /** Levels of one file's DAG. With 174 links per node, 2^53 bytes need 6; no other layout comes near this limit. */
   fileDepthMax: 64,
   /** Links that the walk of a DAG has found and not followed yet: those of 25 nodes as wide as a block allows. */
@@ -78,13 +74,6 @@ export const limits = {
   fetchPeersMax: 8,
   /** Wanted CIDs that a fetch holds in memory; the rest of the DAG is found again when there is room. */
   fetchFrontierMax: 65_536,
-  /**
-   * Inbound and outbound connections: js-libp2p's default, or 3/8 of the open-file limit, leaving the rest for files
-   * and commands. Above this limit the least useful connections are closed.
-   */
-  connectionsMax: openAtMost(300, 3 / 8),
-  /** Connections in their handshake. Above this, the oldest one from the address with the most is closed. */
-  handshakesMax: openAtMost(128, 1 / 8),
   /** Circuits that this peer relays, and connections through one relay. Each may buffer 4 MiB in each direction. */
   circuitsMax: 512,
   /** Peers dialed at a time in the background. */
@@ -133,8 +122,6 @@ export const limits = {
   proofBytes,
   /** One proof for each secret that is still accepted. */
   proofsBytesMax: (1 + secretsKeptMax) * proofBytes,
-  /** The version of December 2026 accepts only two proofs, so further ones are sent in a separate field. */
-  proofsBytesFirst: 2 * proofBytes,
   /** A request or answer between members: some hundred records of the largest size would be more than one peer should buffer. */
   callBytesMax: 2 * MiB,
   /** Requests that one peer may have with us unanswered, over one connection. */
@@ -169,8 +156,6 @@ export const limits = {
   recordSiblingsHeldMax: 256,
   /** Cached rings (a few hundred KB each), for the views that coexist while members join and leave. */
   ringsKept: 8,
-  /** After an add has processed this much of a directory, it counts the total to show progress to the waiting user. */
-  addedBeforeCounting: { pieces: 500, bytes: 64 << 20 },
 
   /** A pin's label, which may be as long as a file name. */
   pinLabelCharactersMax: 255,

@@ -45,8 +45,6 @@ export const times = {
   proofPollMs: 20,
   /** A timer that fires this late means that the machine was asleep. */
   sleptMs: 30_000,
-  /** A clock that shows an earlier date than this at the first start is certainly behind. */
-  clockEarliestMs: Date.UTC(2020, 0, 1),
   /** A measurement of the free disk space is reused for this long, as long as plenty is free. */
   spaceKnownMs: 1_000,
   /** How often a peer rechecks a detected duplicate of its identity, so that the warning clears soon after a fix. */

@@ -1,4 +1,5 @@
 // The limits and durations for adding, reading and writing files. Those shared with other components are in src/core.
+import { openAtMost } from '../../base/open-files.ts'
 
 const MiB = 1024 ** 2
 
@@ -33,6 +34,10 @@ export const fileIoLimits = {
   folderNotesTogether: 1_000,
   /** Memory for the central directories of all ZIP archives being streamed: enough for about two million files. */
   zipListsBytes: 256 * MiB,
+  /** Users' files open for reading across all operations, and as many for writing. The store needs descriptors too. */
+  userFilesOpenMax: openAtMost(100_000, 1 / 8),
+  /** After an add has processed this much of a directory, it counts the total to show progress to the waiting user. */
+  addedBeforeCounting: { pieces: 500, bytes: 64 << 20 },
 } as const
 
 export const fileIoTimes = {

@@ -112,4 +112,6 @@ export const pinTimes = {
   auditBlockMs: 60_000,
   /** A holder whose fetch makes no progress for this long is replaced, as if it were offline. */
   holdStuckMs: 12 * 3_600_000,
+  /** A clock that shows an earlier date than this at the first start is certainly behind. */
+  clockEarliestMs: Date.UTC(2020, 0, 1),
 } as const

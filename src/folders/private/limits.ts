@@ -12,8 +12,6 @@ export const privateLimits = {
    * plaintext is therefore rechecked after this long before it is removed.
    */
   aliasGraceMs: 600_000,
-  /** The delay before retrying to open a private folder or to record that a reader was forgotten. */
-  retryMs: 30_000,
   /** How long a read-only machine waits for a writer to accept changes that only its own state has. */
   rejectedMs: 60_000,
   /** A recovery abandons a holder that sends nothing for this long. The holder may be fetching blocks from others. */

@@ -5,8 +5,8 @@
 // A `Host` is one run of a program, so a restart creates a new one. network.ts builds the `Network` port on top of it.
 // All randomness derives from the seed.
 import type { Random } from '../../base/random.ts'
-import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { networkLimits } from '../../network/p2p/limits.ts'
 import type { StoredSecrets } from '../../peer/node/stored-secrets.ts'
 import type { PeerClock, SimulatedTime } from './clock.ts'
 
@@ -182,7 +182,7 @@ export class Fabric {
   }
 
   #isFull(host: Host): boolean {
-    return (this.#connectionsByHost.get(host)?.size ?? 0) >= limits.connectionsMax
+    return (this.#connectionsByHost.get(host)?.size ?? 0) >= networkLimits.connectionsMax
   }
 
   /** Unregisters one end of a connection, and the connection itself once both ends are closed. */

@@ -1,4 +1,5 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+import { limits } from '../../core/limits.ts'
 
 const KiB = 1024
 const MiB = 1024 ** 2
@@ -47,6 +48,8 @@ export const memberLimits = {
   rumoursMax: 128,
   /** How often an update is sent, for each doubling of the number of members: SWIM's lambda. */
   rumourRounds: 3,
+  /** The version of December 2026 accepts only two proofs, so further ones are sent in a separate field. */
+  proofsBytesFirst: 2 * limits.proofBytes,
 } as const
 
 export const memberTimes = {

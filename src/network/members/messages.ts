@@ -75,7 +75,10 @@ export interface Proof {
 }
 
 export function splitProof(proof: Uint8Array): Proof {
-  return { first: proof.subarray(0, limits.proofsBytesFirst), more: proof.subarray(limits.proofsBytesFirst) }
+  return {
+    first: proof.subarray(0, memberLimits.proofsBytesFirst),
+    more: proof.subarray(memberLimits.proofsBytesFirst),
+  }
 }
 
 export function joinedProof({ first, more }: Proof): Uint8Array {

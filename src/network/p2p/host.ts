@@ -77,7 +77,7 @@ export interface HostOptions {
   rendezvous?: string
   /** How this peer relays for others. By default it does so once it is reachable, without a rate limit. */
   relay?: ReachOptions
-  /** Defaults to `limits.connectionsMax`. */
+  /** Defaults to `networkLimits.connectionsMax`. */
   connectionsMax?: number
   /** For listening on `/tls/ws`. */
   certificate?: ReadCertificate

@@ -1,4 +1,5 @@
 // The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+import { openAtMost } from '../../base/open-files.ts'
 
 const KiB = 1024
 const MiB = 1024 ** 2
@@ -134,6 +135,13 @@ export const networkLimits = {
   gossipPacketBytesMax: 4 * MiB,
   /** Gossip queued for one slow peer. Further messages to it are dropped. */
   gossipQueueBytesMax: 16 * MiB,
+  /**
+   * Inbound and outbound connections: js-libp2p's default, or 3/8 of the open-file limit, leaving the rest for files
+   * and commands. Above this limit the least useful connections are closed.
+   */
+  connectionsMax: openAtMost(300, 3 / 8),
+  /** Connections in their handshake. Above this, the oldest one from the address with the most is closed. */
+  handshakesMax: openAtMost(128, 1 / 8),
 } as const
 
 export const networkTimes = {

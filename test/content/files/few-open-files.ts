@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { systemRandom } from '../../../src/base/random.ts'
 import { addPath } from '../../../src/content/files/add/add.ts'
+import { fileIoLimits } from '../../../src/content/files/limits.ts'
 import { profileNamed } from '../../../src/content/files/unixfs/profiles.ts'
 import { writeTo } from '../../../src/content/files/write/write.ts'
 import { openStore } from '../../../src/content/store/open.ts'
-import { limits } from '../../../src/core/limits.ts'
 import { deps } from '../store/stores.ts'
 
 const [home = '', folder = '', copies = ''] = process.argv.slice(2)
-assert.ok(limits.userFilesOpenMax < 20, `${limits.userFilesOpenMax} files of users are still too many`)
+assert.ok(fileIoLimits.userFilesOpenMax < 20, `${fileIoLimits.userFilesOpenMax} files of users are still too many`)
 await using store = await openStore(deps, { directory: home })
 const profile = profileNamed('unixfs-v1-2025')
 using lease = store.lease('test')

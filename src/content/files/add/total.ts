@@ -3,8 +3,8 @@
 // itself reports them.
 import { join } from 'node:path'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
-import { limits } from '../../../core/limits.ts'
 import type { OnProgress } from '../../../core/ports.ts'
+import { fileIoLimits } from '../limits.ts'
 import { describe, type FolderEntry, readFolder } from '../system/disk.ts'
 
 /** True if an entry is excluded. `relative` is its path within the added directory. */
@@ -28,7 +28,7 @@ export class Total implements AsyncDisposable {
   withTotal(onProgress: OnProgress | undefined): OnProgress | undefined {
     if (!onProgress) return undefined
     return (progress) => {
-      const { pieces, bytes } = limits.addedBeforeCounting
+      const { pieces, bytes } = fileIoLimits.addedBeforeCounting
       if (++this.#reports >= pieces || progress.done >= bytes) this.#counting ??= this.#count()
       onProgress({ ...progress, total: this.#bytes && Math.max(this.#bytes, progress.done) })
     }

@@ -9,8 +9,8 @@ import { whenFree } from '../../../base/open-files.ts'
 import { platform } from '../../../base/platform.ts'
 import { sharingRetry } from '../../../base/sharing-retry.ts'
 import { Slots } from '../../../base/slots.ts'
-import { limits } from '../../../core/limits.ts'
 import { diskError, FilesError } from '../errors.ts'
+import { fileIoLimits } from '../limits.ts'
 import type { Place } from '../write/placed.ts'
 import { exactId, type FileId, fileIdOf, isRounded } from './file-id.ts'
 import { makeFolders as makeAll } from './make-folders.ts'
@@ -37,8 +37,8 @@ function call<T>(doing: string, path: string, start: (done: (error: unknown, val
 }
 
 const retry = sharingRetry()
-const reading = new Slots(limits.userFilesOpenMax)
-const writing = new Slots(limits.userFilesOpenMax)
+const reading = new Slots(fileIoLimits.userFilesOpenMax)
+const writing = new Slots(fileIoLimits.userFilesOpenMax)
 /** For each open descriptor, the function that frees its slot in the limit on open files. */
 const open = new Map<number, () => void>()
 

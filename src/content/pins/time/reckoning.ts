@@ -2,7 +2,6 @@
 // a clock that was set) counts only if the clocks of other members have advanced by the same amount. A *zero* is what a
 // wall clock would have shown when the count began: it is constant for a good clock.
 
-import { times } from '../../../core/times.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
 
 export interface Reckoning {
@@ -24,7 +23,7 @@ export interface Reckoning {
  * Starts the count. Earlier timestamps cannot be trusted, so nothing expires until its whole period has been counted.
  */
 export function startReckoning(wallMs: number): Reckoning {
-  const setBackMs = Math.max(0, times.clockEarliestMs - wallMs)
+  const setBackMs = Math.max(0, pinTimes.clockEarliestMs - wallMs)
   return { elapsedMs: 0, zeroMs: wallMs, setBackMs, members: [], lows: [[0, Number.MIN_SAFE_INTEGER]] }
 }
 

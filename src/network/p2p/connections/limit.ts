@@ -4,7 +4,6 @@
 import type { Connection, Libp2p, MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import type { Scope } from '../../../base/scope.ts'
-import { limits } from '../../../core/limits.ts'
 import { siteOf } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
@@ -51,7 +50,7 @@ export function limitConnections(
   },
   scope: Scope,
 ): void {
-  const { node, most = limits.connectionsMax, protectedPeers, isUseful, clock } = deps
+  const { node, most = networkLimits.connectionsMax, protectedPeers, isUseful, clock } = deps
   const openedMs = new WeakMap<Connection, number>()
   const onOpen = ({ detail }: CustomEvent<Connection>) => {
     openedMs.set(detail, clock.monotonicMs())
@@ -78,7 +77,7 @@ export class HandshakeLimiter {
   readonly #waiting = new Map<Pick<MultiaddrConnection, 'abort'>, string>()
   readonly #most: number
 
-  constructor(most: number = limits.handshakesMax) {
+  constructor(most: number = networkLimits.handshakesMax) {
     this.#most = most
   }
 

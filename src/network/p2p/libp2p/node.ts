@@ -114,7 +114,7 @@ export async function createNode(
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
     streamMuxers: [withBackpressure(withOptimisticStreams(yamuxWithWindows()), deps)],
-    connectionManager: connectionManager(order, options.connectionsMax ?? limits.connectionsMax),
+    connectionManager: connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
     // connections/keepalive.ts does this at less cost.
     connectionMonitor: { enabled: false },
     // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
@@ -192,7 +192,7 @@ function servicesOf(
 function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pInit['connectionManager']> {
   return {
     // libp2p would refuse newcomers when it is full: connections/limit.ts closes the least useful connection instead.
-    maxConnections: most + limits.handshakesMax,
+    maxConnections: most + networkLimits.handshakesMax,
     inboundConnectionThreshold: networkLimits.connectionsInPerSecond,
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
     inboundUpgradeTimeout: networkTimes.handshakeMs,

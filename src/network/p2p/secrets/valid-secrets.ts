@@ -5,6 +5,7 @@ import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Admission } from '../../../core/ports.ts'
+import { networkLimits } from '../limits.ts'
 import { type ClusterKeys, memberProof, provesMember } from './keys.ts'
 import { type ClusterKey, keysOf, type PreviousSecret, type Secrets } from './secrets.ts'
 
@@ -21,7 +22,7 @@ export class ValidSecrets implements Admission {
   #secrets: Secrets
   #all: ValidSecret[]
   /** By peer, the key id of the secret that opened the last connection: the newest that both have. */
-  readonly #metWith = new Lru<PeerId, string>(limits.connectionsMax)
+  readonly #metWith = new Lru<PeerId, string>(networkLimits.connectionsMax)
 
   /** `bootstrap`: peers whose addresses the user has set. Throws SECRET_INVALID. */
   constructor(clock: Clock, options: { self: PeerId; secrets: Secrets; bootstrap: readonly PeerId[] }) {

@@ -9,7 +9,6 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { createLibp2p } from 'libp2p'
-import { limits } from '../../../../src/core/limits.ts'
 import { siteOf } from '../../../../src/network/p2p/addresses.ts'
 import { type Candidate, HandshakeLimiter, toEvict } from '../../../../src/network/p2p/connections/limit.ts'
 import { networkLimits, networkTimes } from '../../../../src/network/p2p/limits.ts'
@@ -76,7 +75,7 @@ test('with too many handshakes, the oldest from the busiest site is closed', () 
   const enter = (ip: string, name: string) =>
     handshakes.enter({ remoteAddr: multiaddr(`/ip4/${ip}/tcp/1`), abort: () => gone.push(name) } as never)
   enter('8.8.8.8', 'honest')
-  for (let at = 1; at < limits.handshakesMax; at++) enter('9.9.9.9', `${at}`)
+  for (let at = 1; at < networkLimits.handshakesMax; at++) enter('9.9.9.9', `${at}`)
   assert.deepEqual(gone, [])
   const leave = enter('8.8.4.4', 'newcomer')
   enter('9.9.9.9', 'more')
@@ -102,7 +101,7 @@ test('a private peer full of silent sockets still accepts members', async (t) =>
   await guest.network.connect(addressOf(host))
   await until('it is a guest', () => host.network.connected().length === 1)
   const left = () => sockets.filter(({ destroyed }) => !destroyed).length
-  await until('the others have room for no more than that', () => left() <= limits.handshakesMax)
+  await until('the others have room for no more than that', () => left() <= networkLimits.handshakesMax)
 })
 
 test('a peer at its limit of silent connections still accepts new ones', async (t) => {
