@@ -6,7 +6,7 @@ import type { Abortable } from '../base/abort.ts'
 import type { Activity } from '../base/activity.ts'
 import type { Worker } from '../base/worker.ts'
 import type { Capabilities } from '../content/files/system/capabilities.ts'
-import type { PassedTime } from '../content/pins/time/proven-time.ts'
+import type { PassedTime } from '../content/pins/retention.ts'
 import type { BlockReader, BlockWriter, DagOptions } from '../core/ports.ts'
 import type { StoreRoom } from './space/headroom.ts'
 

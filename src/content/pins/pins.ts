@@ -52,9 +52,9 @@ import type {
 } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
+import type { PassedTime } from './retention.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf } from './status.ts'
-import type { PassedTime } from './time/proven-time.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 import { type GroupState, holdersOf } from './verdict.ts'
 

@@ -43,3 +43,17 @@ export type Source = (typeof sources)[number]
 
 /** A folder state that a holder has seen, as it reports it to an admin. */
 export type Snapshot = TypeOf<typeof snapshot>
+
+export interface PassedTime {
+  /** Milliseconds that have demonstrably passed since some start. Survives restarts. */
+  readonly elapsedMs: number
+  /**
+   * `elapsedMs` plus any gap (a stop or sleep) that other clocks have yet to confirm. Stamp events with this, so that
+   * the gap is not added to their age.
+   */
+  readonly elapsedAtMostMs: number
+  /**
+   * A cutoff: anything that this machine timestamped before it is really `periodMs` old, even if the clock has jumped.
+   */
+  expiredBeforeMs(periodMs: number): number
+}

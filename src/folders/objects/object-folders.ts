@@ -4,7 +4,7 @@
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
-import type { PassedTime } from '../../content/pins/time/proven-time.ts'
+import type { PassedTime } from '../../content/pins/retention.ts'
 import type { Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
 import type { NamedRoots } from '../../core/roots.ts'

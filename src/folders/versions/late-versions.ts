@@ -1,7 +1,7 @@
 // Tracks versions that arrive long after the date of their replacement or deletion (their end), from a machine that was
 // offline or had a wrong clock. They are kept for a whole retention period from their arrival.
 import { decode, encode } from '@ipld/dag-cbor'
-import type { PassedTime } from '../../content/pins/time/proven-time.ts'
+import type { PassedTime } from '../../content/pins/retention.ts'
 import type { Table } from '../../core/ports.ts'
 
 /** When versions arrived, in proven elapsed time, and their earliest end. Lists are ascending in both values. */

@@ -10,21 +10,8 @@ import { pinLimits, pinTimes } from '../limits.ts'
 import type { PinClient } from '../peers.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { Presence } from '../presence.ts'
+import type { PassedTime } from '../retention.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
-
-export interface PassedTime {
-  /** Milliseconds that have demonstrably passed since some start. Survives restarts. */
-  readonly elapsedMs: number
-  /**
-   * `elapsedMs` plus any gap (a stop or sleep) that other clocks have yet to confirm. Stamp events with this, so that
-   * the gap is not added to their age.
-   */
-  readonly elapsedAtMostMs: number
-  /**
-   * A cutoff: anything that this machine timestamped before it is really `periodMs` old, even if the clock has jumped.
-   */
-  expiredBeforeMs(periodMs: number): number
-}
 
 type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & {
   time: ClusterTime
