@@ -38,7 +38,7 @@ test('the tree was read', () => {
 })
 
 check('components import only from the lower layers that they are allowed', () => layers.importDirection(sources))
-check('only src/content/pins imports its groups', () => layers.internals(sources))
+check('other components import only the entrance of pins', () => layers.internals(sources))
 check('a machine asks the table of rights what it may do', () => layers.ownRole(sources))
 check('roots are released only through the gate', () => layers.releases(sources))
 check('components import only their allowed packages', () => layers.allowedPackages(sources))

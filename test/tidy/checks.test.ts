@@ -62,6 +62,12 @@ test('internals: an import of the groups from outside of pins is found, types to
   finds(layers.internals(sources), /src\/folders\/open\/a\.ts:1: src\/content\/pins\/groups\/live-set\.ts/)
 })
 
+test('internals: only the lab may import a file of pins that is not part of the entrance', () => {
+  const text = "import '../../content/pins/pins.ts'\nimport '../../content/pins/messages.ts'"
+  const sources = files({ 'src/peer/node/a.ts': text, 'src/lab/bench/a.ts': text })
+  finds(layers.internals(sources), /src\/peer\/node\/a\.ts:2: src\/content\/pins\/messages\.ts/)
+})
+
 test('own role: a check that bypasses the table of rights is found', () => {
   const text = "may(rights, self, 'invite')\nrights.roleOf(this.deps.self) !== 'admin'"
   finds(layers.ownRole(files({ 'src/folders/a.ts': text, 'test/a.ts': text })), /src\/folders\/a\.ts:2/)
@@ -281,6 +287,18 @@ test('limits: an unused limit is found', () => {
     /times\.used/,
   )
   finds(promises.unusedLimits([]), /limits\.ts: is missing/, /times\.ts: is missing/)
+})
+
+test('limits: an unused limit of a component is found, however the others are read', () => {
+  const sources = files({
+    'src/core/limits.ts': '',
+    'src/core/times.ts': '',
+    'src/cli/limits.ts': 'export const aLimits = { a: 1, b: 2, c: 3, dead: 4 }\nexport const aTimes = { d: 1 }',
+    'src/cli/a.ts': "import { aLimits } from './limits.ts'\nf(aLimits.a, aTimes[key], other.dead)",
+    'src/cli/b.ts': 'const { b } = aLimits',
+    'src/cli/commands/c.ts': "import { aLimits as own } from '../limits.ts'\nf(own.c)",
+  })
+  finds(promises.unusedLimits(sources), /aLimits\.dead/)
 })
 
 test('error codes: a code that is never thrown, or has no exit code, is found', () => {

@@ -254,18 +254,24 @@ export function releases(sources: Source[]): Finding[] {
   )
 }
 
-/** The checkers of the simulations may read the stored formats. */
+const pins = 'src/content/pins/'
+const pinsEntrance = ['pins', 'pool', 'folder-set', 'ports', 'types', 'errors', 'pin', 'verdict', 'retention'].map(
+  (name) => `${pins}${name}.ts`,
+)
+
+/** Other components import only the entrance of pins. Simulations may read everything, benchmarks all but the groups. */
 export function internals(sources: Source[]): Finding[] {
   return sources
     .filter(({ path }) => path.startsWith('src/') && !/^src\/(content\/pins|lab\/sim)\//.test(path))
-    .flatMap((source) =>
-      importsOf(source)
-        .filter(({ path }) => path?.startsWith('src/content/pins/groups/'))
+    .flatMap((source) => {
+      const closed = source.path.startsWith('src/lab/') ? `${pins}groups/` : pins
+      return importsOf(source)
+        .filter(({ path }) => path?.startsWith(closed) && !pinsEntrance.includes(path))
         .map(
           ({ path, line }) =>
-            `${source.path}:${line}: ${path} is internal; use src/content/pins/pool.ts or src/content/pins/folder-set.ts`,
-        ),
-    )
+            `${source.path}:${line}: ${path} is internal; use the entrance that docs/internals/architecture.md lists`,
+        )
+    })
 }
 
 /** A component imports only the packages listed for it. */

@@ -1,5 +1,6 @@
 // Checks that declarations take effect: options are read, limits are used, error codes are thrown and mapped, and the
 // commands and paths in documents exist.
+import { posix } from 'node:path'
 import { type Finding, folderOf, isNode, lineOf, nameOf, nodesOf, type Source, type SyntaxNode } from './source.ts'
 import { readsOf } from './style.ts'
 
@@ -30,13 +31,13 @@ function propertiesOf(declaration: SyntaxNode): SyntaxNode[] {
 
 const tables = { limits: 'src/core/limits.ts', times: 'src/core/times.ts' }
 
-/** Every entry of the core's `limits` and `times` is used. */
+/** Every entry of the core's `limits` and `times`, and of the tables in the components' limits files, is used. */
 export function unusedLimits(sources: Source[]): Finding[] {
   const uses = new Set<string>()
   for (const { program } of inSource(sources))
     for (const { node } of nodesOf(program))
       if (node.type === 'MemberExpression') uses.add(`${nameOf(node.object)}.${nameOf(node.property)}`)
-  return Object.entries(tables).flatMap(([table, declaredIn]) => {
+  const inCore = Object.entries(tables).flatMap(([table, declaredIn]) => {
     const declaring = sources.find(({ path }) => path === declaredIn)
     if (!declaring) return [`${declaredIn}: is missing; ${table} are declared there`]
     const declarations = [...nodesOf(declaring.program)].filter(
@@ -46,6 +47,38 @@ export function unusedLimits(sources: Source[]): Finding[] {
       .flatMap(({ node }) => keysOf(node.init as SyntaxNode))
       .filter((key) => !uses.has(`${table}.${key}`))
       .map((key) => `${declaredIn}: nothing uses ${table}.${key}; enforce it or remove it`)
+  })
+  return [...inCore, ...unusedInComponents(inSource(sources))]
+}
+
+function unusedInComponents(code: Source[]): Finding[] {
+  return code
+    .filter(({ path }) => path.endsWith('limits.ts') && path !== tables.limits)
+    .flatMap(({ path, program }) =>
+      nodesOf(program).flatMap(({ node }) => {
+        const table = node.type === 'VariableDeclarator' ? nameOf(node.id) : undefined
+        if (!table || !/(Limits|Times)$/.test(table)) return []
+        const read = new Set(
+          code.flatMap((source) => (source.text.includes(table) ? keysRead(source, table, code) : [])),
+        )
+        return keysOf(node.init as SyntaxNode)
+          .filter((key) => !read.has(key) && !read.has('*'))
+          .map((key) => `${path}: nothing uses ${table}.${key}; enforce it or remove it`)
+      }),
+    )
+}
+
+/**
+ * The keys that a file reads of a table; '*' for a computed one. If the file destructures the table, every property
+ * that it reads counts; if it renames the table or passes it on, every property that its directory reads.
+ */
+function keysRead(source: Source, table: string, code: Source[]): string[] {
+  return nodesOf(source.program).flatMap(({ node, parent }) => {
+    if (node.type !== 'Identifier' || node.name !== table || !parent || parent.id === node) return []
+    if (parent.type === 'ImportSpecifier' && nameOf(parent.local) === table) return []
+    if (parent.object === node) return [parent.computed ? '*' : (nameOf(parent.property) ?? '')]
+    if (parent.init === node) return [...readsOf([source])]
+    return [...readsOf(code.filter(({ path }) => posix.dirname(path) === posix.dirname(source.path)))]
   })
 }
 
