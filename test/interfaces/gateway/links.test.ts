@@ -121,7 +121,7 @@ test('the right password opens a link, and guesses are rate-limited', async () =
   assert.equal(top, `${url}/`)
   const enter = (text: string) =>
     visit(top, { method: 'POST', body: new URLSearchParams({ password: text, to: '/deep/notes.md' }) })
-  assert.match(await (await enter('wrong')).text(), /not the password/)
+  assert.match(await (await enter('wrong')).text(), /Wrong password/)
   const opened = await enter('pässword')
   assert.deepEqual([opened.status, opened.headers.get('location')], [303, './deep/notes.md'])
   const unfinished = await visit(url, { method: 'POST', body: new URLSearchParams({ password: 'pässword' }) })

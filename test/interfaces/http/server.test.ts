@@ -220,7 +220,7 @@ test('an upload stream that breaks fails with its own error', async () => {
     yield new Uint8Array(10)
     throw new Error('the pipe broke')
   }
-  await assert.rejects(remote.add(body()), /the pipe broke|broke off/)
+  await assert.rejects(remote.add(body()), /the pipe broke|closed the connection before its answer was complete/)
 })
 
 test('a download is complete or fails, and is never silently truncated', async () => {

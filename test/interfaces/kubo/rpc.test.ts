@@ -154,7 +154,7 @@ test('a private folder is out of reach, by name and by CID', async () => {
   const [{ cid }] = await listed()
   const key = await api.withKey('curious')
   await assert.rejects(key.rpc('cat?arg=diary/page'), /not a CID/)
-  await assert.rejects(key.rpc(`cat?arg=${cid}&timeout=200ms`), /deadline|nobody|provid/)
+  await assert.rejects(key.rpc(`cat?arg=${cid}&timeout=200ms`), /deadline|no reachable peer|provid/)
   await assert.rejects(api.rpc(`cat?arg=${cid}`), /private folders/)
   assert.equal((await api.pins('POST', '', { cid })).http, 400)
 })

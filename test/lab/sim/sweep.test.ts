@@ -37,6 +37,6 @@ test('a sweep that is too large is refused before it begins', () => {
   assert.equal(refusal(1, 1), 'nothing')
   assert.match(refusal(0, 5), /at least 1 CID/)
   assert.match(refusal(5, 0), /1 server/)
-  assert.match(refusal(10_000_000, 5), /^10,000,000 CIDs take 9.3 GiB, and there are 954 MiB free/)
-  assert.match(refusal(5, 10_000_000), /^10,000,000 servers take/)
+  assert.match(refusal(10_000_000, 5), /^10,000,000 CIDs need 9.3 GiB, but only 954 MiB is free/)
+  assert.match(refusal(5, 10_000_000), /^10,000,000 servers need/)
 })

@@ -155,7 +155,7 @@ test('if the only provider sends corrupt blocks, the fetch reports that and stor
   const fetcher = await world.peer('fetcher')
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, /liar: these bytes are not block/)
+  assert.match(failure.message, /liar: the data does not match the hash of block/)
   assert.equal(fetcher.store.stats().blocks, 0)
   const wastedBytes = liar.exchange.status().bytesSent
   assert.ok(wastedBytes < 20 * dag.blocks.at(-1)!.bytes.byteLength, `${wastedBytes} bytes were wasted on it`)
@@ -169,7 +169,7 @@ test('if some blocks of the only provider are corrupt, the others arrive and the
   const fetcher = await world.peer('fetcher')
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, /provider: these bytes are not block/)
+  assert.match(failure.message, /provider: the data does not match the hash of block/)
   assert.equal(fetcher.store.stats().blocks, dag.blocks.length - rotten.length)
   assert.ok(world.clock.monotonicMs() < 2 * times.lookUpMs)
   assert.ok(provider.exchange.status().bytesSent < 2 * dag.bytes)
@@ -302,7 +302,10 @@ test('if the only provider is lost, the fetch reports the wait, its progress and
   const onProgress = ({ note = '' }: Progress) => void shown.push({ atMs: world.clock.monotonicMs(), note })
   const failure = await failureOf(fetchAll(world, fetcher, dag, { onProgress }))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, / \d+ blocks \(.*\) came and are kept: the same command goes on from there/)
+  assert.match(
+    failure.message,
+    / \d+ blocks \(.*\) fetched so far will be reused: run the same command again to resume/,
+  )
   assert.ok(shown.some(({ note }) => /^lost only: .*; looking for others, giving up in 2\d/.test(note)))
   const gaps = shown.map(({ atMs }, index) => atMs - (shown[index - 1]?.atMs ?? 0))
   assert.ok(Math.max(...gaps) <= 3_000, `${Math.max(...gaps)} ms of silence`)

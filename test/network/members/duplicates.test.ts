@@ -50,8 +50,8 @@ test('two copies of one peer notice each other, stop outbidding, and forget a co
     claims.every((count) => count > 0 && count <= 3),
     `claimed ${claims.join()} times`,
   )
-  assert.match(original.duplicate!, /zone attic/)
-  assert.match(copy.duplicate!, /zone cellar/)
+  assert.match(original.duplicate!, /zone 'attic'/)
+  assert.match(copy.duplicate!, /zone 'cellar'/)
   const later = await compare(clock, third, [original, copy], 3_600_000)
   assert.ok(
     later.every((count) => count <= 40),

@@ -40,7 +40,7 @@ test('members that join one peer at the same time all know each other, and are p
   assert.ok(
     machines[0]!.members.members().every(({ peer, latencyMs }) => peer === machines[0]!.peer || latencyMs! >= 10),
   )
-  assert.match(machines[0]!.members.status(), /4 of 4 other members are alive/)
+  assert.match(machines[0]!.members.status(), /4 of 4 other members are online/)
 })
 
 test('two that join at once at different members converge without any gossip', async () => {
@@ -461,7 +461,7 @@ test('a member with a different secret is reported with a remedy until it reconn
   await cluster.until('it is known', () => /invite' here, and 'potluck join LINE' on that/.test(troubleAt(a)))
   assert.equal(troubleAt(c), '')
   await cluster.clock.until(c.stop())
-  await cluster.until('a is alone too', () => /on a machine that is in it/.test(troubleAt(a)))
+  await cluster.until('a is alone too', () => /on a machine that is still in the cluster/.test(troubleAt(a)))
   a.network.connect = connect
   await b.start()
   await cluster.clock.until(b.meet(a))

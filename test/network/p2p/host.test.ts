@@ -90,7 +90,10 @@ test('peers of another network are refused in both directions, and told so', asy
   await using cluster = await testHost({ network: privateNetwork(new Uint8Array(32).fill(8)) })
   await using open = await testHost({ network: { kind: 'open' } })
   for (const stranger of [cluster, open]) {
-    await assert.rejects(stranger.network.connect(addressOf(here)), { code: 'OTHER_NETWORK', message: /invite line/ })
+    await assert.rejects(stranger.network.connect(addressOf(here)), {
+      code: 'OTHER_NETWORK',
+      message: /requires its invite/,
+    })
     await assert.rejects(here.network.connect(addressOf(stranger)), { code: 'OTHER_NETWORK' })
   }
   await assert.rejects(open.network.connect(addressOf(cluster)), { code: 'OTHER_NETWORK' })
@@ -130,16 +133,16 @@ test('a dial that fails says why', async (t) => {
   const dial = (target: string) => here.network.connect(target)
   await assert.rejects(dial('somewhere'), { code: 'ADDRESS_INVALID', message: /not a multiaddr/ })
   await assert.rejects(dial('/ip4/127.0.0.1/udp/1'), { code: 'ADDRESS_INVALID', message: /TCP/ })
-  await assert.rejects(dial(nobody), { code: 'DIAL_FAILED', message: /nobody listens there/ })
+  await assert.rejects(dial(nobody), { code: 'DIAL_FAILED', message: /nothing is listening at that address/ })
   await assert.rejects(dial(addressOf(here)), { code: 'DIAL_FAILED', message: /this peer itself/ })
   const wrong = addressOf(there).replace(/\/p2p\/.*/, `/p2p/${other}`)
   await assert.rejects(dial(wrong), { code: 'DIAL_FAILED', message: /another peer answers there/ })
   await assert.rejects(here.network.connect({ peer: other, addresses: [] }), {
     code: 'DIAL_FAILED',
-    message: /no address/,
+    message: /no usable address/,
   })
   const http = await tcpServer(t, (socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
-  await assert.rejects(dial(http), { code: 'DIAL_FAILED', message: /no libp2p peer/ })
+  await assert.rejects(dial(http), { code: 'DIAL_FAILED', message: /not a libp2p peer/ })
   const silent = await tcpServer(t, () => {})
   const controller = new AbortController()
   const dialing = here.network.connect(silent, { signal: controller.signal })
@@ -179,7 +182,7 @@ test('the errors for a port in use and for a foreign listen address name them', 
   })
   await assert.rejects(testHost({ listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.1/tcp/0/http'] }), {
     code: 'LISTEN_FAILED',
-    message: /IP addresses and TCP ports alone/,
+    message: /only on IP addresses with TCP ports/,
   })
   await assert.rejects(testHost({ listen: ['localhost:4101'] }), { code: 'ADDRESS_INVALID' })
 })

@@ -37,7 +37,7 @@ test('dialing a copy reports it as one, and a peer that dials itself does not', 
   const [places, others] = [placesMet(one), placesMet(other)]
   await assert.rejects(one.network.connect(addressOf(one)), /is the address of this peer itself/)
   assert.deepEqual(places, [])
-  await assert.rejects(one.network.connect(addressOf(other)), /a copy of this home runs there/)
+  await assert.rejects(one.network.connect(addressOf(other)), /a copy of this peer's home directory is in use there/)
   await until('the other knows too', () => others.length > 0)
 })
 

@@ -50,7 +50,7 @@ function scene() {
 test('a stream is aborted when its reader stalls or reads almost nothing for too long', async () => {
   for (const drip of [0, 100]) {
     const { clock, stream, channel } = scene()
-    const written = assert.rejects(channel.write([new Uint8Array(1_000_000)]), /taken next to nothing/)
+    const written = assert.rejects(channel.write([new Uint8Array(1_000_000)]), /read almost no data/)
     for (let ms = 0; ms < 2 * times.stallMs; ms += 1_000) {
       await clock.advance(1_000)
       stream.let(drip)

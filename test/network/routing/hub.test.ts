@@ -155,9 +155,9 @@ test('every kind of malformed response is reported as such', async () => {
   assert.match(await wrong(await says(random.bytes(10_000), 'application/x-ndjson')), /not JSON/)
   assert.match(await wrong(await says('{"Peers":[{"ID":"nobody"}]}')), /none of its records names a peer/)
   assert.match(await wrong(await says('', 'application/json', 418)), /status 418/)
-  assert.match(await wrong(await says('', 'application/json', 503)), /trouble of its own \(status 503\)/)
+  assert.match(await wrong(await says('', 'application/json', 503)), /a server error \(status 503\)/)
   assert.match(await wrong(await says('', 'application/json', 401)), /refuses this peer/)
-  assert.match(await wrong(await says('', 'application/json', 429)), /less often/)
+  assert.match(await wrong(await says('', 'application/json', 429)), /limiting the rate of requests/)
 })
 
 test('arbitrary bytes give well-formed peers or an error message', async () => {
@@ -197,7 +197,7 @@ test('endless responses, records and lists are cut off', async () => {
   })
   assert.match(await wrong(endless), /its answer is too long/)
   const line = await says('x'.repeat(100_000), 'application/x-ndjson')
-  assert.match(await wrong(line), /a record (without end|that is too long)/)
+  assert.match(await wrong(line), /an unterminated record|a record that is too long/)
   const many = Array.from({ length: 5_000 }, () => record(newPeerId(random)))
   const list = await says(JSON.stringify({ Providers: many.slice(0, 1_000) }))
   assert.equal((await found([list])).length, limits.hubRecordsMax)
@@ -230,7 +230,7 @@ test('connection, DNS, HTTP, TLS and certificate failures each have their own me
   await once(gone, 'listening')
   const { port } = gone.address() as AddressInfo
   gone.close()
-  assert.match(await wrong(`http://127.0.0.1:${port}`), /is not reachable: nobody listens there/)
+  assert.match(await wrong(`http://127.0.0.1:${port}`), /is not reachable: connection refused/)
   assert.match(await wrong('http://127.0.0.1:9'), /nothing is sent over HTTP to that port/)
   const noise = createTcpServer((socket) => socket.on('error', () => {}).end('SSH-2.0-OpenSSH\r\n'))
   assert.match(await wrong(await listening(noise)), /does not speak HTTP there/)

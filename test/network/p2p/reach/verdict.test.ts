@@ -74,22 +74,22 @@ test('each case has an explanation that says what to do', () => {
     const all = { ...facts, ...changed }
     return `${kindOf(all)}: ${whyOf(all)}`
   }
-  assert.match(
-    say({}),
-    /^unreachable: .*NAT.*private cluster without one reachable machine.*forward TCP port 4101.*hub/,
-  )
+  assert.match(say({}), /^unreachable: .*NAT.*private cluster needs one reachable machine.*forward TCP port 4101.*hub/)
   assert.match(say({ private: false }), /^unreachable: .*NAT.*connect to peers that relay/)
-  assert.match(say({ relayCount: 2 }), /^relayed: .*through 2 relays\. To be dialed directly, switch UPnP on/)
+  assert.match(say({ relayCount: 2 }), /^relayed: .*through 2 relays\. To allow direct connections, switch UPnP on/)
   assert.match(
     say({ relayCount: 1, listens: false, results: [] }),
     /^relayed: this peer has no listening address.*1 relay\..*--listen/,
   )
   assert.match(say({ verdict: 'dialable', results: [yes('8.8.8.8')] }), /^direct: others reach this peer directly$/)
   assert.match(say({ verdict: 'dialable', results: [yes('8.8.8.8')], mapped: true }), /^direct: .*UPnP/)
-  assert.match(say({ verdict: 'dialable', results: [yes('10.0.0.2')] }), /^direct: .*nobody outside has tried/)
+  assert.match(
+    say({ verdict: 'dialable', results: [yes('10.0.0.2')] }),
+    /^direct: .*access from the internet has not been confirmed/,
+  )
   assert.match(
     say({ verdict: 'dialable', results: [yes('10.0.0.2')], mapped: true }),
-    /nobody outside has tried/,
+    /access from the internet has not been confirmed/,
     'a mapping alone shows nothing',
   )
   assert.match(say({ verdict: 'unknown', results: [], connections: 0 }), /^unknown: no other peer is connected/)

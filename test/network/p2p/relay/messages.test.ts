@@ -63,7 +63,7 @@ test('malformed input is refused or ignored, and never causes an unexpected erro
       }
     }),
   )
-  assert.match(statusName(undefined), /nothing that is known/)
+  assert.match(statusName(undefined), /without a known status/)
   assert.match(statusName(999), /999/)
 })
 

@@ -163,9 +163,9 @@ test('a peer with one dead relay among its addresses is reached over the other',
 
 const bad: [what: string, answer: (nowSeconds: number) => Uint8Array | undefined, told: RegExp][] = [
   ['refuses', () => encodeCircuit('hop', { type: 2, status: 200 }), /takes no more reservations/],
-  ['answers with nonsense', () => new Uint8Array(20).fill(0xff), /no message of a relay/],
-  ['gives a place that has ended', (now) => encodeCircuit('hop', placeUntil(now - 10)), /ended already/],
-  ['gives no place though it says so', () => encodeCircuit('hop', { type: 2, status: 100 }), /without saying which/],
+  ['answers with nonsense', () => new Uint8Array(20).fill(0xff), /an invalid relay message/],
+  ['gives a place that has ended', (now) => encodeCircuit('hop', placeUntil(now - 10)), /already expired/],
+  ['gives no place though it says so', () => encodeCircuit('hop', { type: 2, status: 100 }), /sent no details/],
   ['hangs up', () => undefined, /relay/],
 ]
 
@@ -226,7 +226,9 @@ test('in the open network a relay limits circuits and reports the limits', async
   await echo(here)
   await until('it has a place', () => relayed(here).length > 0)
   await guest.network.connect(relayed(here)[0]!)
-  await assert.rejects(guest.network.open(here.network.self, ['/test/echo']), { message: /relay of strangers/ })
+  await assert.rejects(guest.network.open(here.network.self, ['/test/echo']), {
+    message: /only through a public relay/,
+  })
   // One that can be dialed is dialed, though there is a connection.
   await echo(guest)
   const info = { peer: guest.network.self, addresses: guest.network.addresses() }

@@ -182,7 +182,7 @@ test('the lifetime of a reservation is accepted only within bounds', () => {
     code: 'CIRCUIT_FAILED',
     message: /too short/,
   })
-  assert.throws(() => reservation(-1), { code: 'CIRCUIT_FAILED', message: /ended already/ })
+  assert.throws(() => reservation(-1), { code: 'CIRCUIT_FAILED', message: /already expired/ })
 })
 
 test('a relay cannot make this peer announce overlong addresses', () => {

@@ -106,10 +106,10 @@ test('an invite line that cannot work says why', () => {
     return 'accepted'
   }
   const line = encodeInvite({ key, generation: 0, addresses: [] })
-  assert.match(reason('hello'), /INVITE_INVALID: this is not an invite line/)
+  assert.match(reason('hello'), /INVITE_INVALID: this is not an invite:/)
   assert.match(reason(line.replace('potluck1', 'potluck3')), /version 3: update potluck/)
   assert.match(reason(line.slice(0, -3)), /damaged or not complete/)
-  assert.match(reason(line.toUpperCase()), /not an invite line/)
+  assert.match(reason(line.toUpperCase()), /not an invite:/)
   assert.match(reason(`${line.slice(0, 30)} ${line.slice(31)}`), /damaged/)
   assert.match(reason(line.replace('potluck1', 'potluckhub1')), /no secret/)
   assert.match(reason(`potluck1-${'A'.repeat(10_000)}`), /too long/)
@@ -154,6 +154,6 @@ test('an invite is found however mail and chat programs wrap and quote it', () =
 
 test('an older invite quoted in the same message is never used instead', () => {
   const [older, newer] = [1, 2].map((generation) => encodeInvite({ key, generation, addresses: [] }))
-  assert.throws(() => decodeInvite(`${newer}\n> ${older}`), /several invite lines/)
+  assert.throws(() => decodeInvite(`${newer}\n> ${older}`), /several invites/)
   assert.throws(() => decodeInvite(`${newer!.slice(0, -5)}\n> ${older}`), /damaged/)
 })

@@ -174,7 +174,7 @@ test('the old secret admits no stranger during the overlap, and no peer after it
   for (const peer of [ann, ben]) {
     await assert.rejects(stranger.network.connect(addressOf(peer.host)), {
       code: 'HUNG_UP',
-      message: /invite line/,
+      message: /a new invite/,
     })
     await assert.rejects(peer.host.network.connect(addressOf(stranger)), { code: 'OTHER_NETWORK' })
     await until('it is hung up on', () => stranger.network.connected().length === 0)
@@ -201,7 +201,7 @@ test('an excluded peer is disconnected at once, and cannot return under any iden
   for (const peer of [ann, ben, dora]) {
     assert.ok(!peer.host.admission.proves(idOf(cleo), cleo.host.admission.proof()!))
     for (const guest of [cleo.host, other]) {
-      await assert.rejects(guest.network.connect(addressOf(peer.host)), { code: 'HUNG_UP', message: /invite line/ })
+      await assert.rejects(guest.network.connect(addressOf(peer.host)), { code: 'HUNG_UP', message: /a new invite/ })
       await until('it is hung up on', () => !guest.network.connected().some(({ peer: id }) => id === idOf(peer)))
       await assert.rejects(peer.host.network.connect(addressOf(guest)), { code: /OTHER_NETWORK|DIAL_FAILED|HUNG_UP/ })
     }
