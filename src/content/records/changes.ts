@@ -5,6 +5,7 @@ import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { counted } from '../../core/units.ts'
 import { parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import { recordLimits } from './limits.ts'
@@ -59,7 +60,7 @@ export class Changes extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.#unread.size} changes are unread`
+    return `${counted(this.#unread.size, 'change is', 'changes are')} unread`
   }
 
   /** Follows `source` until the returned function is called. A peer gets a new source when it joins a cluster. */

@@ -178,7 +178,7 @@ function worthwhileBytes({ ownBytes, capacity, isUnderPressure }: Usage): number
 }
 
 function outcome({ blocks, bytes, incomplete }: Collected): string {
-  const freed = `${blocks} blocks (${formatSize(bytes)}) were deleted`
+  const freed = `${counted(blocks, 'block')} (${formatSize(bytes)}) ${blocks === 1 ? 'was' : 'were'} deleted`
   if (incomplete.length === 0) return freed
   return `${freed}; blocks are missing from ${counted(incomplete.length, 'pin')}, such as ${incomplete[0]}: fetch or unpin them`
 }

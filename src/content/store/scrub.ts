@@ -11,7 +11,7 @@ import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import { formatSize, formatTime } from '../../core/units.ts'
+import { counted, formatSize, formatTime } from '../../core/units.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
@@ -56,7 +56,8 @@ export class Scrub implements Worker {
   status(): string {
     const { store, clock } = this.#deps
     const { bytes } = store.stats()
-    const found = this.#problems === 0 ? '' : `; ${this.#problems} blocks were unreadable since the start`
+    const found =
+      this.#problems === 0 ? '' : `; ${counted(this.#problems, 'block was', 'blocks were')} unreadable since the start`
     if (!this.#cycle) return `about to check ${formatSize(bytes)} for damage`
     const { doneBytes, upTo, startedMs } = this.#cycle
     if (upTo) return `${formatSize(doneBytes)} of ${formatSize(bytes)} checked for damage${found}`
