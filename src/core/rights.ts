@@ -1,5 +1,6 @@
 // Roles, and the actions that each role permits. A cluster has no roles until an admin first restricts a member; until
 // then every member is an admin. src/network/rights implements `Rights` from the signed statements in the ledger.
+import * as memberAdvice from '../advice/members.ts'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
 
@@ -85,10 +86,7 @@ export function requireRight(rights: Pick<Rights, 'roleOf'>, peer: PeerId, actio
   const [role, { least, text }] = [rights.roleOf(peer), permissions[action]]
   const who = least === 'admin' ? 'an admin' : 'an admin or a member'
   const has = role ? `has the role ${role}` : 'is not admitted to the cluster'
-  throw new CoreError(
-    'ROLE_REFUSED',
-    `only ${who} can ${text}, and this machine ${has}; 'potluck members' shows the admins`,
-  )
+  throw new CoreError('ROLE_REFUSED', `only ${who} can ${text}, and this machine ${has}; ${memberAdvice.findAdmins}`)
 }
 
 /** Public-key encryption to the identity of a peer. */

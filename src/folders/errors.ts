@@ -1,4 +1,6 @@
 // The errors of shared folders. A failure to read or write a single file is not among them: the folder's status reports it.
+import * as folderAdvice from '../advice/folders.ts'
+import * as historyAdvice from '../advice/history.ts'
 import { CodedError } from '../base/errors.ts'
 
 export type FoldersErrorCode =
@@ -30,13 +32,10 @@ export function invalid(what: string): FoldersError {
 /** The error for a restore to a time at which the path did not exist. */
 export function nothingThen(names: readonly string[]): FoldersError {
   const where = names.length === 0 ? 'in the folder' : `at '${names.join('/')}'`
-  const why = `there was nothing ${where} at that time; 'potluck folder versions' lists the versions and their times`
+  const why = `there was nothing ${where} at that time; ${historyAdvice.listVersions}`
   return new FoldersError('FOLDER_PATH_UNKNOWN', why)
 }
 
 export function unknownFolder(name: string): FoldersError {
-  return new FoldersError(
-    'FOLDER_UNKNOWN',
-    `there is no folder '${name}' here; 'potluck folder ls' lists the folders that this machine may read. For a private folder, run 'potluck folder grant' on a machine that can write to it; for a removed folder, run 'potluck pin restore NAME'`,
-  )
+  return new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}' here; ${folderAdvice.findUnknown}`)
 }

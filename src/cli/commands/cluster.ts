@@ -1,11 +1,11 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: connecting to other machines and admitting them to the
 // cluster. All but `join` need a running peer.
 
+import { inviteFor } from '../../advice/invites.ts'
 import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import type { Role } from '../../core/rights.ts'
 import { formatTime } from '../../core/units.ts'
-import { inviteFor } from '../../network/members/problems.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
 import { isInteractive } from '../agree.ts'

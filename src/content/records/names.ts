@@ -1,6 +1,7 @@
 // Names: records that users set, whose value is text, usually a CID. Concurrent values are all kept and shown, in the
 // same order on every peer, until a user resolves the conflict. This file validates names and converts records for
 // display; records.ts stores them.
+import * as contentAdvice from '../../advice/content.ts'
 import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -176,7 +177,7 @@ function shown(name: string): string {
 }
 
 function notFound(name: string): RecordsError {
-  return new RecordsError('NAME_NOT_FOUND', `there is no name ${shown(name)}; 'potluck name ls' shows all`)
+  return new RecordsError('NAME_NOT_FOUND', `there is no name ${shown(name)}; ${contentAdvice.listNames}`)
 }
 
 function infoOf(found: Found & { acks: number; wanted: number; older?: string[] | undefined }): NameInfo {

@@ -1,5 +1,6 @@
 // Plans a read or write of one key: which members to ask, and how many must answer. A *group* here is a set of owners
 // that needs its own quorum; during a hand-off there is one for each ring.
+import * as memberAdvice from '../../advice/members.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -94,7 +95,7 @@ export function tooFewOwners(level: Level, owners: number): RecordsError {
   if (owners === 0)
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      "no member offers any space, so nothing can be stored: add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member",
+      `no member offers any space, so nothing can be stored: ${memberAdvice.offerSpace}`,
     )
   const members = owners === 1 ? 'one member' : `${owners} members`
   const choices = owners === 1 ? 'choose one' : `choose one, quorum, all, or a number up to ${owners}`

@@ -3,6 +3,7 @@
 // recovered; a warning in the log says so.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import * as contentAdvice from '../../advice/content.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Block, codecs, matches } from '../../core/block.ts'
@@ -36,7 +37,7 @@ export async function adoptFiles(
   }
   await catalog.change(() => {})
   log.warn(
-    `the catalog was empty: ${adopted} blocks were recovered from their files; pins and small blocks are lost, so add or fetch them again before you run 'potluck gc'`,
+    `the catalog was empty: ${adopted} blocks were recovered from their files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
   )
 }
 

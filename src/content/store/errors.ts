@@ -3,6 +3,7 @@
 
 import { statfsSync } from 'node:fs'
 import type { CID } from 'multiformats/cid'
+import * as diskAdvice from '../../advice/disks.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
 import { spaceOf } from './disk-space.ts'
 
@@ -55,7 +56,7 @@ export function writeError(error: unknown, directory: string): StoreError {
     // LMDB reports a short write on a full disk as an I/O error.
     (/input\/output error/i.test(sentenceOf(error)) && isFull(directory))
   if (full) {
-    const why = `the disk of ${directory} is full; free some space ('potluck gc' may help) and try again`
+    const why = `the disk of ${directory} is full; ${diskAdvice.freeSpace}`
     return new StoreError('STORE_FULL', why, { retryable: true, cause: error })
   }
   return new StoreError('STORE_FAILED', `cannot write to ${directory}: ${sentenceOf(error)}`, { cause: error })
@@ -73,7 +74,7 @@ export function openError(error: unknown, path: string): StoreError {
   // LMDB passes on the numbers of the system's errors, and its own are negative.
   if (!syscall && !(typeof code === 'number' && code > 0)) return catalogDamaged(path, sentenceOf(error), error)
   const why = /no such device/i.test(sentenceOf(error))
-    ? "its file system has no shared memory maps, as with mergerfs. Nothing was changed: put potluck's whole home directory on an ordinary disk, and add this file system with 'potluck disk add'"
+    ? `its file system has no shared memory maps, as with mergerfs. Nothing was changed: ${diskAdvice.moveHome}`
     : sentenceOf(error)
   return new StoreError('STORE_FAILED', `the catalog ${path} cannot be opened: ${why}`, { cause: error })
 }
@@ -89,7 +90,7 @@ function isFull(directory: string): boolean {
 }
 
 export function diskGone(): StoreError {
-  const why = "a disk went missing or failed while blocks were stored on it; see 'potluck disk ls', and try again"
+  const why = `a disk went missing or failed while blocks were stored on it; ${diskAdvice.seeStates}, and try again`
   return new StoreError('STORE_FAILED', why, { retryable: true })
 }
 

@@ -2,6 +2,7 @@
 // block is quarantined, so that it counts as missing and can be fetched again.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import * as diskAdvice from '../../advice/disks.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { codecs } from '../../core/block.ts'
@@ -140,7 +141,7 @@ async function absentDisks(catalog: Catalog): Promise<Problem[]> {
     for (const { key, entry } of batch) {
       if (!('fileId' in entry) || !tags.delete(tagOf(entry.fileId))) continue
       const size = formatSize(catalog.bytesOn(tagOf(entry.fileId)))
-      const problem = `it is on a disk that is missing or has failed, with ${size} of blocks in all; see 'potluck disk ls'`
+      const problem = `it is on a disk that is missing or has failed, with ${size} of blocks in all; ${diskAdvice.seeStates}`
       problems.push({ cid: CID.createV1(codecs.raw, Digest.decode(key)), problem })
     }
   }

@@ -1,5 +1,6 @@
 // What Object Lock allows a request to do with a version, and with the bucket's settings. Pure.
 // Holders enforce locks independently, to protect against machines that do not follow these rules.
+import * as historyAdvice from '../../advice/history.ts'
 import { FoldersError } from '../errors.ts'
 import type { BucketSettings, Retention } from './formats.ts'
 import type { Annotated } from './key-versions.ts'
@@ -96,6 +97,6 @@ function requirePeriod(periodMs: number, { maxMs }: LockContext): void {
   if (!(periodMs <= maxMs))
     throw new FoldersError(
       'LOCK_INVALID',
-      `this machine accepts locks of at most ${Math.floor(maxMs / dayMs)} days; 'potluck config lock.max TIME' on each machine changes that`,
+      `this machine accepts locks of at most ${Math.floor(maxMs / dayMs)} days; ${historyAdvice.raiseLockLimit}`,
     )
 }

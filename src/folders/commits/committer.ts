@@ -4,6 +4,7 @@
 // groups have proven copies of its blocks.
 
 import type { CID } from 'multiformats/cid'
+import * as folderAdvice from '../../advice/folders.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -235,7 +236,7 @@ export class Committer {
       onStaged()
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
-    const why = "earlier writes to this folder have too few copies yet; 'potluck folder status' says why"
+    const why = `earlier writes to this folder have too few copies yet; ${folderAdvice.seeStatus}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
   }
 

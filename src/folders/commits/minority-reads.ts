@@ -1,9 +1,9 @@
 // Serves reads of a bucket when a majority cannot confirm its latest state. Such reads merge only commits that
 // consensus has chosen, so they never affect the order of writes. However, a write in progress can be visible to one
 // read and not to the next.
+import * as quorumAdvice from '../../advice/quorum.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import { readPolicyOf } from '../objects/read-policy.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
@@ -40,8 +40,7 @@ export class MinorityReads {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
       const late = isDoubtful ? undefined : await this.#withoutMajority(signal)
       if (late) return late
-      const command = `potluck folder set ${shellWord(this.#folder.options.name)} --reads available`
-      const why = `${sentenceOf(error)}. After '${command}', reads get the latest state that this machine has`
+      const why = `${sentenceOf(error)}. ${quorumAdvice.allowMinorityReads(this.#folder.options.name)}`
       throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
     }
   }

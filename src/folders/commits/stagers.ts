@@ -1,6 +1,7 @@
 // Stages the blocks of a commit on a majority: finds the new nodes of its map, and asks members until enough have them
 // on disk.
 import type { CID } from 'multiformats/cid'
+import * as historyAdvice from '../../advice/history.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -187,9 +188,8 @@ function shortage(
   absenceAdvice: string,
 ): Error {
   const needs = `a write must be stored on ${count} ${count === 1 ? 'machine' : 'machines'}`
-  const advice =
-    "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .' (for a deleted bucket, 'potluck pin restore BUCKET' first); or raise 'capacity'"
-  if (refusals[0]) return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${advice}`)
+  if (refusals[0])
+    return new PinsError('NO_ROOM', `${needs}, and too few have room: ${refusals[0]}; ${historyAdvice.purgeBucket}`)
   const why = `${needs}, and too few machines that offer storage can be reached${failures[0] ? `: ${failures[0]}` : ''}; ${absenceAdvice}`
   return new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
 }

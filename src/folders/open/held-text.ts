@@ -1,6 +1,6 @@
 // The sentences that explain held files in a folder's status. They are shown by the command line and the page, and
 // nothing parses them.
-import { shellWord } from '../../base/shell-word.ts'
+import * as syncAdvice from '../../advice/sync.ts'
 import type { Held, HoldReason, Problem } from '../types.ts'
 
 export const holdExplanations: Record<HoldReason, string> = {
@@ -16,7 +16,6 @@ export function heldProblems(held: Held | undefined): Problem[] {
 }
 
 export function heldSummary(name: string, { files }: Held): string {
-  const folder = shellWord(name)
   const subject = files === 1 ? '1 file is' : `${files} files are`
-  return `${subject} held; 'potluck folder accept ${folder}' shares the versions on this disk, 'potluck folder revert ${folder}' makes this disk match the shared folder`
+  return `${subject} held; ${syncAdvice.acceptOrRevert(name)}`
 }

@@ -1,4 +1,5 @@
 // Disks that do nothing: that of a folder without a local directory, and that of a paused folder.
+import * as syncAdvice from '../../advice/sync.ts'
 import { FoldersError } from '../errors.ts'
 import type { DiskStatus, FolderDisk } from '../types.ts'
 
@@ -13,7 +14,7 @@ export const noDisk: FolderDisk = {
 }
 
 /** Other machines show this reason too. */
-const pausedReason = "it was paused on request; 'potluck folder resume' continues it"
+const pausedReason = `it was paused on request; ${syncAdvice.resume}`
 
 /** Wraps a disk so that it has no workers and refuses scans. The caller still owns `disk` and disposes of it. */
 export function pausedDisk(disk: FolderDisk, why = pausedReason): FolderDisk {

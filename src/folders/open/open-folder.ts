@@ -2,6 +2,7 @@
 // record; the others fetch the differences and merge them.
 
 import type { CID } from 'multiformats/cid'
+import * as syncAdvice from '../../advice/sync.ts'
 import type { FindingInfo } from '../../api/findings.ts'
 import { withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
@@ -292,7 +293,7 @@ export class OpenFolder implements AsyncDisposable {
     if (this.access === 'none') throw new CoreError('ROLE_REFUSED', `the folder '${name}': ${revokedText}`)
     if (this.access === 'read') throw new CoreError('ROLE_REFUSED', `this machine can only read the folder '${name}'`)
     if (isPaused)
-      throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is paused here; 'potluck folder resume' resumes it`)
+      throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is paused here; ${syncAdvice.resumeToWrite}`)
   }
 
   /** Tries for a short time to publish the current head. Never throws. */

@@ -1,5 +1,6 @@
 // The subpaths that a partial folder keeps on this machine: reading them as users type them, and matching them to the folder's names.
 
+import * as syncAdvice from '../../advice/sync.ts'
 import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
@@ -11,10 +12,7 @@ import type { Directory } from '../map/types.ts'
 export function parseSelection(subpaths: readonly string[]): string[] | undefined {
   if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
     throw refusal('the selection must be a list of paths')
-  if (subpaths.length === 0)
-    throw refusal(
-      "select at least one path; 'potluck folder close' stops synchronizing the whole folder on this machine",
-    )
+  if (subpaths.length === 0) throw refusal(`select at least one path; ${syncAdvice.closeInstead}`)
   const paths = new Set(subpaths.map(parseSubpath))
   if (paths.has('')) return undefined
   const outermost = [...paths].filter((path) => !parentsOf(path).some((parent) => paths.has(parent)))

@@ -1,6 +1,7 @@
 // The printed form of a recovery kit's key: `potluckkit1-` and the secret with the kit's ID, then a dot and the
 // addresses of holders. Each part has a checksum, so the first can be typed alone. Pure.
 import { base32 } from 'multiformats/bases/base32'
+import * as recoveryAdvice from '../../advice/recovery.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { kitIdBytes } from '../../network/rights/kits.ts'
 import { FoldersError } from '../errors.ts'
@@ -56,11 +57,9 @@ export function parseKitKey(typed: string): KitKey {
   const compact = compactOf(typed, charactersMax)
   const [, first, second = ''] = /potluckkit[1l]([^.]*)(?:\.(.*))?/.exec(compact.replace(restOfPage, '')) ?? []
   if (compact.includes('potluckkey') && first === undefined)
-    throw invalid("this is the recovery key of one folder; use it with 'potluck folder recover'")
+    throw invalid(`this is the recovery key of one folder; ${recoveryAdvice.useFolderKey}`)
   if (first === undefined)
-    throw invalid(
-      `this is not the key of a kit: such a key starts with '${prefix}', and 'potluck kit create' prints it`,
-    )
+    throw invalid(`this is not the key of a kit: such a key starts with '${prefix}', and ${recoveryAdvice.printKitKey}`)
   // The first part has a fixed length, so the dot may be left out.
   const [own, others] =
     second === '' ? [first.slice(0, firstCharacters), first.slice(firstCharacters)] : [first, second]

@@ -1,6 +1,7 @@
 // The printed form of a recovery key: `potluckkey1-`, then base32 of a secret, a hash of the folder's ID and a
 // checksum. The secret is the seed of an identity for which the readers seal the folder's keys. Pure.
 import { base32 } from 'multiformats/bases/base32'
+import * as recoveryAdvice from '../../advice/recovery.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import type { Signer } from '../../core/ports.ts'
@@ -60,10 +61,10 @@ export function parseRecoveryKey(typed: string): RecoveryKey {
   const compact = compactOf(typed, charactersMax)
   const text = /potluckkey[1l](.*)/.exec(compact)?.[1]
   if (text === undefined && compact.includes('potluckkit'))
-    throw invalid("this is the key of a recovery kit; use it with 'potluck kit restore'")
+    throw invalid(`this is the key of a recovery kit; ${recoveryAdvice.useKitKey}`)
   if (text === undefined)
     throw invalid(
-      `this is not a recovery key: a recovery key starts with '${prefix}', and 'potluck folder key' prints it`,
+      `this is not a recovery key: a recovery key starts with '${prefix}', and ${recoveryAdvice.printFolderKey}`,
     )
   const letters = lettersOf(text)
   const bytes = /^[a-z2-7]{64}$/.test(letters) ? base32.baseDecode(letters) : new Uint8Array(0)

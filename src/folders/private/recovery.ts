@@ -2,6 +2,7 @@
 // machine's own cluster, with new keys, and the newest states that arrived completely are merged. Holders are not
 // trusted: the recovery key or kit identifies the folder, and the folder's keys authenticate everything else.
 import type { CID } from 'multiformats/cid'
+import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { StoreError } from '../../content/store/errors.ts'
@@ -60,15 +61,12 @@ export const lockedText = 'the machines that store the folder have newer changes
 /** In the table of a recovered folder: the ID that it had before. */
 const sourceRow = 'recovered-from'
 
-export const rescueText =
-  "For locked data, run 'potluck config lock.rescue true' on the machine that stores it, and add --at"
-
 /** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
 export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing): Promise<Source> {
   const first = await next()
   if (first.kind === 'refused') {
     const why = first.isRevoked
-      ? `the machine that printed this recovery key was revoked, so the key is revoked too. ${rescueText}`
+      ? `the machine that printed this recovery key was revoked, so the key is revoked too. ${recoveryAdvice.rescueLocked}`
       : 'that machine holds no folder for this recovery key; try the address of another machine that stores the folder'
     throw new FoldersError('RECOVERY_REFUSED', why)
   }

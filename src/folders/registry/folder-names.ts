@@ -1,6 +1,7 @@
 // Keeps the folders that are open here in agreement with the members' definitions: it follows a rename or a merge, and
 // closes a removed folder. Unrelated folders that share a name after a join or a partition get distinct names here.
 
+import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
@@ -158,7 +159,7 @@ export class FolderNames implements Worker {
     if (!isWaiting()) return false
     return await this.#turns.run(async () => {
       if (!isWaiting())
-        throw new FoldersError('FOLDER_PAUSED', "the folder may have a new name; see 'potluck folder ls'")
+        throw new FoldersError('FOLDER_PAUSED', `the folder may have a new name; ${folderAdvice.seeList}`)
       await table.write([relisted(name.normalize('NFC'))])
       return true
     })

@@ -2,6 +2,7 @@
 // recorded in a table, and are reopened when the peer starts.
 
 import type { CID } from 'multiformats/cid'
+import * as folderAdvice from '../../advice/folders.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns, TurnsByKey } from '../../base/turns.ts'
@@ -105,7 +106,7 @@ export class Folders implements AsyncDisposable {
     const folder = this.get(name)
     if (folder) return folder
     this.unopened.refuse(name)
-    const why = `no folder '${name}' is open here; 'potluck folder ls' shows all, and 'potluck folder open' opens one`
+    const why = `no folder '${name}' is open here; ${folderAdvice.listOrOpen}`
     throw new FoldersError('FOLDER_UNKNOWN', why)
   }
 

@@ -1,5 +1,6 @@
 // Folders that have the same name. Only readers know a private folder's name, so the cluster cannot keep it unique, and each folder
 // also has an ID that users can type. Pure.
+import * as folderAdvice from '../../advice/folders.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { FoldersError } from '../errors.ts'
 
@@ -33,9 +34,7 @@ export function ambiguousName(name: string, folders: readonly Namesake[]): Folde
  * the advice proposes removal only for a plain one.
  */
 export function takenByNamesake(name: string, { id, path }: Namesake): FoldersError {
-  const advice = isPrivateId(id)
-    ? `Use the other folder on a machine that has it open, or run 'potluck folder close ${id}' first`
-    : `If the open folder was shared by mistake, run 'potluck folder rm ${typedIdOf(id)}' on an admin machine, which keeps its files; 'potluck folder open' then merges them into the other folder`
+  const advice = isPrivateId(id) ? folderAdvice.closeNamesake(id) : folderAdvice.removeNamesake(typedIdOf(id))
   return new FoldersError(
     'FOLDER_EXISTS',
     `several folders are called '${name}', and ${typedIdOf(id)} is open here${path === undefined ? '' : ` at ${path}`}. ${advice}`,

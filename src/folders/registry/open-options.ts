@@ -1,7 +1,7 @@
 // The options with which a folder is open on this machine, and the checks between them.
 import { join, resolve } from 'node:path'
+import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import type { Keeps } from '../../content/pins/folder-set.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import { FoldersError } from '../errors.ts'
@@ -71,10 +71,7 @@ export function whereIs({ path }: Pick<OpenFolderRequest, 'path'>): string {
 /** `here`: the directory that the existing folder has on this machine. */
 export function nameTaken({ name, path }: OpenFolderRequest, here: string | undefined): FoldersError {
   if (path === undefined) return new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already`)
-  const joining = `potluck folder open ${shellWord(name)} ${shellWord(path)}`
-  const why = here
-    ? `is open here already, at ${here}`
-    : `exists already: '${joining}' synchronizes this directory with it`
+  const why = here ? `is open here already, at ${here}` : `exists already: ${folderAdvice.openExisting(name, path)}`
   return new FoldersError(
     'FOLDER_EXISTS',
     `the folder '${name}' ${why}; for a separate folder, choose another name with --name`,

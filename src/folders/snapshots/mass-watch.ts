@@ -1,5 +1,6 @@
 // Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so it sees
 // changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
+import * as historyAdvice from '../../advice/history.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasSeen, keyOfDot } from '../map/entries.ts'
@@ -202,7 +203,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const label = automaticLabel('massChange', this.#deps.clock.nowMs())
     this.#noteReported(start.state.vector, firstExtent({ ...facts, label }))
     this.#deps.log.warn(
-      `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; 'potluck folder status' shows how to undo that`,
+      `${lostOf(loss)} files of the folder '${this.#folder.options.name}' were deleted or rewritten; ${historyAdvice.undoMassChange}`,
     )
     await this.#examine()
     this.#noteReported(start.state.vector, this.#reported!.extent)

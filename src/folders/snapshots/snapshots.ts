@@ -1,5 +1,6 @@
 // The snapshots of one open folder: listing, taking and removing them, and setting their schedule.
 // Callers check that this machine may write to the folder.
+import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
@@ -277,7 +278,7 @@ export class FolderSnapshots {
     if (forMs > maxMs)
       throw new FoldersError(
         'LOCK_INVALID',
-        `this machine accepts locks of at most ${describeDuration(maxMs)}; 'potluck config lock.max TIME' on each machine changes that`,
+        `this machine accepts locks of at most ${describeDuration(maxMs)}; ${historyAdvice.raiseLockLimit}`,
       )
   }
 

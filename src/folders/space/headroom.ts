@@ -1,5 +1,6 @@
 // Keeps a reserve free on the disks of the store. A folder must claim (reserve) space before it stores content, so that
 // file content does not use up the space that the catalog, the maps of folders and other programs need.
+import * as diskAdvice from '../../advice/disks.ts'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Listeners } from '../../base/listeners.ts'
@@ -84,7 +85,7 @@ export class Headroom {
       const why =
         space.reserveBytes === undefined
           ? `the disk with potluck's home directory is full, apart from a reserve of ${formatSize(reserveOf(space))}`
-          : "the peer's disks are full or missing; see 'potluck disk ls'"
+          : `the peer's disks are full or missing; ${diskAdvice.seeStates}`
       throw new FilesError('DISK_FULL', why)
     }
     this.#estimate.spareBytes -= bytes

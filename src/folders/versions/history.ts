@@ -2,6 +2,7 @@
 // history (map/tampering.ts). A snapshot here is not a user's, but a holder's note of which state it had at a time.
 
 import type { CID } from 'multiformats/cid'
+import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { isReleasableMode, type Snapshot, type Source, sources } from '../../content/pins/retention.ts'
@@ -68,7 +69,7 @@ export class FolderHistory {
       if (isInForce(lock, now))
         throw new FoldersError(
           'LOCKED',
-          `the folder '${name}' has data that is locked ${untilText(lock)}; see 'potluck folder locks'`,
+          `the folder '${name}' has data that is locked ${untilText(lock)}; ${historyAdvice.seeLocks}`,
         )
     }
     if (mayRelease) for (const id of ids) await pins.history.releaseAllLocks(id, { signal })

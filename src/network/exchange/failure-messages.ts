@@ -1,6 +1,7 @@
 // The messages for a fetch that is waiting or gives up: which providers were asked and with what result, how much has
 // been received, and how to continue.
 import type { CID } from 'multiformats/cid'
+import * as networkAdvice from '../../advice/network.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { FetchReport } from '../../core/ports.ts'
 import { formatSize, formatTime } from '../../core/units.ts'
@@ -39,7 +40,7 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
   const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
   const kept =
     report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
-  const why = `no reachable peer supplied ${cid}: ${who}.${kept} Is the peer that has it running and connected ('potluck peers')?`
+  const why = `no reachable peer supplied ${cid}: ${who}.${kept} ${networkAdvice.checkProvider}`
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }
 

@@ -1,6 +1,7 @@
 // The durable list of members, including this peer's own claim. An own claim is stored before it is sent, so that no
 // incarnation (the counter that orders a member's claims) is used twice. Received entries are stored later, since they
 // can be fetched again. The list sends nothing itself, and only notifies its listener of new entries.
+import * as memberAdvice from '../../advice/members.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -218,16 +219,10 @@ export class MemberList {
   async forget(peer: PeerId): Promise<void> {
     const { signer, table } = this.#deps
     if (peer === signer.self)
-      throw new MembersError(
-        'FORGET_SELF',
-        "a member cannot forget itself: run 'potluck leave' here, or 'potluck forget' on another machine",
-      )
+      throw new MembersError('FORGET_SELF', `a member cannot forget itself: ${memberAdvice.leaveOrForgetElsewhere}`)
     if (this.isForgotten(peer)) return
     if (!this.#entries.has(peer) && !this.#deps.admissions?.standingOf(peer))
-      throw new MembersError(
-        'MEMBER_UNKNOWN',
-        `${peer} is not a member of this cluster; 'potluck members' lists the members`,
-      )
+      throw new MembersError('MEMBER_UNKNOWN', `${peer} is not a member of this cluster; ${memberAdvice.list}`)
     if (this.#deps.admissions?.hasRoles) return await this.#deps.admissions.assign(peer, 'forgotten')
     const notice = signNotice(signer, peer)
     await table.write([{ put: prefix + peer, value: notice.bytes }])
@@ -343,9 +338,7 @@ export class MemberList {
     const { log } = this.#deps
     // Warn only once, since the rejected entry keeps arriving.
     if (!this.#isFull)
-      log.warn(
-        `this cluster has reached its member limit, so ${peer} was not added; remove lost machines with 'potluck forget'`,
-      )
+      log.warn(`this cluster has reached its member limit, so ${peer} was not added; ${memberAdvice.forgetLost}`)
     this.#isFull = true
   }
 

@@ -1,11 +1,7 @@
-// Describes membership problems that the user must fix, each with the command that fixes it.
+// Describes membership problems that the user must fix, each with the advice on how to fix it.
+import * as inviteAdvice from '../../advice/invites.ts'
 import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
-
-/** The command that readmits a machine. The invite must not grant more rights than that machine has. */
-export function inviteFor(role: string | undefined): string {
-  return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
-}
 
 /**
  * The problem that `peer` has a different cluster secret. `isMet` means that this peer is connected to other members,
@@ -15,11 +11,11 @@ export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; rol
   if (isMet)
     return {
       what: `${peer} cannot connect because its cluster secret is too old: the secret was replaced while that machine was offline`,
-      mend: `run '${inviteFor(role)}' here, and 'potluck join LINE' on that machine`,
+      mend: inviteAdvice.readmitOther(role),
     }
   return {
     what: 'this machine cannot connect to its cluster: the cluster secret was replaced while this machine was offline, or this machine was excluded, or a machine of another cluster has the address of a member',
-    mend: `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join LINE' here`,
+    mend: inviteAdvice.readmitSelf(role),
   }
 }
 
@@ -34,7 +30,7 @@ export function usedTwice(place: string): Trouble {
 export function forgotten(by: PeerId | undefined): Trouble {
   return {
     what: `this peer was forgotten by ${by ?? 'an admin'} and is no longer a member`,
-    mend: "to rejoin as a new member, run 'potluck join LINE' with a new invite",
+    mend: inviteAdvice.rejoin,
   }
 }
 

@@ -4,6 +4,7 @@
 import type { Connection, IdentifyResult, Libp2p, Peer } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import * as networkAdvice from '../../advice/network.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -124,7 +125,7 @@ export class Libp2pNetwork implements Network {
     if (peer === this.self) {
       const isCopy = (await this.#ownCopy?.ask(address, options.signal)) === 'copy'
       const whose = isCopy
-        ? "answers as this peer itself: a copy of this peer's home directory is in use there; 'potluck doctor' says more"
+        ? `answers as this peer itself: a copy of this peer's home directory is in use there; ${networkAdvice.seeDoctor}`
         : 'is the address of this peer itself'
       throw new NetError('DIAL_FAILED', `${target} ${whose}`)
     }

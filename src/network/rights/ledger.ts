@@ -1,5 +1,7 @@
 // This machine's ledger: the durable statements about roles and private folders, and the rights derived from them.
 // Every statement is verified here, regardless of which peer delivered it. sync.ts synchronizes it with other machines.
+import * as folderAdvice from '../../advice/folders.ts'
+import * as memberAdvice from '../../advice/members.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -223,16 +225,15 @@ export class Ledger implements Rights {
 }
 
 const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
-  'no admin': "only an admin can change roles; 'potluck members' shows the admins",
-  'last admin': "this is the last admin; make another machine an admin first with 'potluck role MACHINE admin'",
+  'no admin': `only an admin can change roles; ${memberAdvice.findAdmins}`,
+  'last admin': `this is the last admin; ${memberAdvice.addAdminFirst}`,
   forgotten: 'this machine was forgotten, and can join again only with a new invite',
   'no member': 'only an admin or a member can read or share a private folder',
   'no writer': 'only a machine that can write to this private folder can change who reads it',
-  'last writer':
-    "this is the last machine that can write to the folder; run 'potluck folder grant' for another one first",
+  'last writer': `this is the last machine that can write to the folder; ${folderAdvice.grantFirst}`,
   outranked: "only an admin can reduce an admin's access to a folder",
   'no kit': 'there is no such recovery kit',
-  'no maker': "only an admin or the machine that made a recovery kit can revoke it; 'potluck members' shows the admins",
+  'no maker': `only an admin or the machine that made a recovery kit can revoke it; ${memberAdvice.findAdmins}`,
   'unknown parent': 'this change to access rights depends on an earlier change that this machine has not received',
   'too many': 'this machine has reached its limit of changes to roles and access rights',
 }

@@ -2,6 +2,7 @@
 // its size, number of records and duration are bounded, and any failure becomes an error that names the hub.
 // Protocol: https://specs.ipfs.tech/routing/http-routing-v1/
 import type { CID } from 'multiformats/cid'
+import * as inviteAdvice from '../../advice/invites.ts'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
@@ -104,7 +105,7 @@ function refusal({ status, headers }: Response): RoutingError {
   const to = headers.get('location')?.slice(0, 120)
   if (status === 401 || status === 403)
     return failed(
-      "refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and the hub needs a new invite from 'potluck invite --hub'",
+      `refuses this peer: the hub belongs to another cluster, or the cluster secret was replaced and ${inviteAdvice.neededByHub}`,
     )
   if (status === 429) return failed('is limiting the rate of requests; try again later')
   if (status >= 300 && status < 400)

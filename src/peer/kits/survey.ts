@@ -1,5 +1,6 @@
 // A survey asks the holders named in a recovery kit what they have. Each sends its ledger, whose signatures are
 // verified here, and every folder's heads and groups. It stores nothing. `kit check` and `kit restore` both begin here.
+import * as recoveryAdvice from '../../advice/recovery.ts'
 import type { KitHolder } from '../../api/kits.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -10,7 +11,6 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Signer } from '../../core/ports.ts'
 import { FoldersError, invalid } from '../../folders/errors.ts'
 import type { KitKey } from '../../folders/private/kit-key.ts'
-import { rescueText } from '../../folders/private/recovery.ts'
 import {
   framesOf,
   kitRequests,
@@ -124,7 +124,10 @@ export function surveyOf(visiting: Visiting, key: KitKey, answers: Answer[]): Om
 
 class RevokedError extends FoldersError {
   constructor() {
-    super('RECOVERY_REFUSED', `this kit was revoked; use a newer kit, or the recovery key of a folder. ${rescueText}`)
+    super(
+      'RECOVERY_REFUSED',
+      `this kit was revoked; use a newer kit, or the recovery key of a folder. ${recoveryAdvice.rescueLocked}`,
+    )
   }
 }
 

@@ -3,6 +3,7 @@
 // inside a directory are stored as links and never followed. The caller flushes the writer.
 import { basename, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockWriter } from '../../../core/ports.ts'
@@ -96,10 +97,7 @@ export async function addPath(deps: { writer: BlockWriter }, path: string, optio
   const stats = await describe(place)
   if (!stats) throw new FilesError('FILE_CHANGED', `'${path}' vanished while it was being added`)
   if (!stats.isFile() && !stats.isDirectory())
-    throw new FilesError(
-      'SPECIAL_FILE',
-      `'${path}' is a device, a pipe or a socket; to add its output, pipe it into 'potluck add -'`,
-    )
+    throw new FilesError('SPECIAL_FILE', `'${path}' is a device, a pipe or a socket; ${contentAdvice.pipeIntoAdd}`)
   await using lanes = new Lanes(limits.filesInFlightMax, options)
   const isLeftOut = leavingOut(options)
   await using total = stats.isDirectory() ? new Total(place, isLeftOut, lanes) : undefined

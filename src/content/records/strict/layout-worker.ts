@@ -1,4 +1,5 @@
 // Decides when this member tries to change the layout. It sends nothing while the layout matches the member list.
+import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { backOffMs, withJitter } from '../../../base/backoff.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -44,7 +45,7 @@ export class LayoutWorker implements Worker {
     const { layouts, reconfigurer } = this.#deps
     if (this.#isCurrent()) return `layout ${layouts.current?.number} matches the member list`
     if (layouts.older().length > 0) return 'waiting for members to be upgraded'
-    if (reconfigurer.obstacle === 'lost') return "strict operations have lost a majority; see 'potluck recover'"
+    if (reconfigurer.obstacle === 'lost') return `strict operations have lost a majority; ${quorumAdvice.seeRecovery}`
     return layouts.current ? `changing layout ${layouts.current.number}` : 'no layout yet'
   }
 

@@ -1,6 +1,7 @@
 // The entry point for strict operations: selects the protocol, copies chosen values to the replicas, and handles the
 // lack of a majority. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both
 // find it; salvage.ts covers the exception.
+import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
@@ -172,9 +173,9 @@ export class StrictOperations {
     const { layouts, membership, labels } = this.#deps
     const { members } = layouts.isFounder ? electorateOf(membership.view()) : membership.view()
     const absent = members.flatMap(({ peer }) => (membership.member(peer)?.liveness === 'alive' ? [] : [peer]))
-    const whom = absent.length > 0 ? labels.list(absent) : 'the others'
+    const names = absent.length > 0 ? labels.list(absent) : undefined
     return unavailable(
-      `strict operations start once all members have been online together; start ${whom}, or run 'potluck forget MACHINE' for each that is gone`,
+      `strict operations start once all members have been online together; ${quorumAdvice.startFounders(names)}`,
     )
   }
 
@@ -189,7 +190,7 @@ export class StrictOperations {
       if (reconfigurer.obstacle !== 'lost') throw error
       throw new RecordsError(
         'QUORUM_UNAVAILABLE',
-        "strict operations have lost their majority: too many members were forgotten or lost their data. If they are gone for good, run 'potluck recover --accept-loss'",
+        `strict operations have lost their majority: too many members were forgotten or lost their data. ${quorumAdvice.acceptLoss}`,
       )
     }
   }

@@ -2,6 +2,7 @@
 // is one Paxos instance among the current voters, so any member may attempt it at any time. Recovery alone bypasses the
 // vote.
 
+import * as quorumAdvice from '../../../advice/quorum.ts'
 import { sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
@@ -127,9 +128,9 @@ export class Reconfigurer {
       .view()
       .members.filter(({ peer, capacity }) => capacity > 0 && [...survey.silent, ...unheard].includes(peer))
     if (silent.length > 0) {
-      const alone = silent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
+      const couldRecoverAlone = silent.every(({ sleeps }) => sleeps) && !hasNonVoters(membership.view())
       throw unavailable(
-        `${labels.list(silent.map(({ peer }) => peer))} did not answer; start them, or run 'potluck forget' for each one that is lost${alone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`,
+        `${labels.list(silent.map(({ peer }) => peer))} did not answer; ${quorumAdvice.unblockRecovery({ couldRecoverAlone })}`,
       )
     }
     if (obstacle !== 'lost') throw unavailable('too few members are reachable; try again when more are back')

@@ -1,6 +1,6 @@
-// Determines which members vote, and advises the user when too few of them are online. A sleeper is left out of the
+// Determines which members vote, and which are missing when too few of them are online. A sleeper is left out of the
 // layout as long as another member offers space and is always on. Pure.
-import { shellWord } from '../../../base/shell-word.ts'
+import * as quorumAdvice from '../../../advice/quorum.ts'
 import { type Member, sleepersOf, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership } from '../../../core/ports.ts'
@@ -75,39 +75,28 @@ export interface AdviceDeps {
   labels: MachineLabels
 }
 
-const recoverCommand = 'potluck recover --accept-loss'
-
 /** The advice for when a majority is lost for good. */
 export function recoveryAdvice(view: View): string {
-  const first = doAllSleep(view.members)
-    ? "start all machines, or run 'potluck config presence always' on one; then "
-    : ''
-  return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
+  return quorumAdvice.recover({ allSleep: doAllSleep(view.members) })
 }
 
 function doAllSleep(members: View['members']): boolean {
   return members.length > 1 && members.every(({ sleeps, capacity }) => sleeps || capacity === 0)
 }
 
-/** Names the machines that a refused operation needs, and the commands that let it succeed. */
+/** The advice for an operation that was refused because `peers` did not answer. */
 export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonly PeerId[]): string {
   const absent = peers.flatMap((peer) => membership.member(peer) ?? []).filter(({ state }) => state !== 'left')
-  if (absent.length === 0) return "try again in a moment; 'potluck recover' says whether a majority is lost"
-  const names = labels.list(absent.map(({ peer }) => peer))
-  const [only] = absent.length === 1 ? absent : []
-  const forget = only
-    ? `it is gone for good, run 'potluck forget ${shellWord(labels.of(only.peer))}'`
-    : "they are gone for good, run 'potluck forget MACHINE' for each"
-  return `start ${names}, or if ${forget} and then '${recoverCommand}'${presenceAdvice(membership.view(), absent)}`
+  return quorumAdvice.startAbsent({
+    count: absent.length,
+    names: labels.list(absent.map(({ peer }) => peer)),
+    presence: presenceCause(membership.view(), absent),
+  })
 }
 
-function presenceAdvice(view: View, absent: readonly Member[]): string {
-  if (absent.some(({ presence }) => presence === undefined))
-    return ". Writes do not wait for a machine on which 'potluck config presence sometimes' was run"
-  if (doAllSleep(view.members))
-    return ". Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on"
+function presenceCause(view: View, absent: readonly Member[]): quorumAdvice.PresenceCause | undefined {
+  if (absent.some(({ presence }) => presence === undefined)) return 'unset'
+  if (doAllSleep(view.members)) return 'allSleep'
   const rest = view.members.filter(({ peer }) => !absent.some((one) => one.peer === peer))
-  return doAllSleep(rest)
-    ? ". To let one machine take over alone, first run 'potluck config presence always' on it"
-    : ''
+  return doAllSleep(rest) ? 'restSleep' : undefined
 }

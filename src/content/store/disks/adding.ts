@@ -2,9 +2,9 @@
 // registry of disks second, so a crash leaves at most a marked directory that is not used, and adding it again
 // completes the work.
 import { sep } from 'node:path'
+import * as diskAdvice from '../../../advice/disks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import { spareOf } from '../disk-space.ts'
 import { StoreError } from '../errors.ts'
 import { diskTags, homeTag } from '../file-ids.ts'
@@ -74,9 +74,7 @@ async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPla
   requireApart(deps, path, known)
   const expected = added.find((disk) => disk !== known && disk.place.path === path)
   if (expected && !known)
-    throw refused(
-      `the disk that was added at ${path} is missing; mount it, or remove it as lost with 'potluck disk remove ${shellWord(path)} --lost' before you add another`,
-    )
+    throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
   if (known?.isReadable && known.place.path !== path)
     throw refused(`${path} is the disk ${known.place.path}, or a copy of it; unmount it there first`)
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
@@ -101,9 +99,7 @@ async function requireOwn({ disks, host }: AddingDeps, path: string, marker: Mar
 
 function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk | undefined): void {
   if (isInside(path, host.home))
-    throw refused(
-      `${path} is inside potluck's home directory; 'potluck disk add ${shellWord(host.home)}' adds the home directory itself`,
-    )
+    throw refused(`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
   for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
     if (isInside(path, place.path)) throw refused(`${path} is inside the disk ${place.path}`)
     if (isInside(place.path, path)) throw refused(`${path} contains the disk ${place.path}`)

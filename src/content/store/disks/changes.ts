@@ -1,12 +1,12 @@
 // Adds and removes the disks of an open store. A removal is recorded in the registry, moves the blocks in batches, and
 // drops the disk only when the catalog lists nothing on it. It can therefore be interrupted at any point, and a running
 // peer resumes it.
+import * as diskAdvice from '../../../advice/disks.ts'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import type { Reporting } from '../../../core/progress.ts'
 import { formatSize } from '../../../core/units.ts'
 import type { Listed } from '../catalog.ts'
@@ -123,14 +123,9 @@ export class DiskChanges {
     const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
     if (!disk)
-      throw new StoreError(
-        'DISK_UNKNOWN',
-        `${given} is not one of potluck's disks on this machine; 'potluck disk ls' lists them`,
-      )
+      throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
     if (disk === disks.home && disks.all().length === 1 && !disks.areUsed)
-      throw refused(
-        "potluck's home directory is the only place where this machine stores data; add a disk first with 'potluck disk add PATH'",
-      )
+      throw refused(`potluck's home directory is the only place where this machine stores data; ${diskAdvice.addFirst}`)
     return disk
   }
 
@@ -146,7 +141,7 @@ export class DiskChanges {
     if (needBytes <= spareBytes || this.#isStaying(disk)) return
     throw new StoreError(
       'STORE_FULL',
-      `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; make room with 'potluck disk add PATH' or 'potluck gc'`,
+      `${disk.place.path} was not removed: its blocks need ${formatSize(needBytes)}, and the remaining disks have room for ${formatSize(spareBytes)}; ${diskAdvice.makeRoomForRemoval}`,
     )
   }
 
@@ -163,7 +158,7 @@ export class DiskChanges {
     const lostBytes = disks.usedBytes(disk)
     if (!lost)
       throw refused(
-        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; reconnect it, or abandon the data on it with 'potluck disk remove ${shellWord(path)} --lost'`,
+        `${path} is ${stateWords[disk.state]}, so nothing can be moved from it; ${diskAdvice.reconnectOrAbandon(path)}`,
       )
     for await (const some of this.#blocksOn(disk))
       await catalog.change(() => {

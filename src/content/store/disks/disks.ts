@@ -1,5 +1,6 @@
 // The disks of a store, with their states and free space. The catalog keeps the entries of a missing or failed disk but
 // hides them. Its copies therefore stop counting at once, however many there are, and count again when it returns.
+import * as diskAdvice from '../../../advice/disks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { Listeners } from '../../../base/listeners.ts'
@@ -205,8 +206,7 @@ export class Disks {
     const disk = this.#choose(sizeBytes, except) ?? (await this.check().then(() => this.#choose(sizeBytes, except)))
     if (disk) return disk
     const reasons = this.assigned().map(({ place, state }) => `${place.path} is ${stateWords[state]}`)
-    const advice = "see 'potluck disk ls'; 'potluck gc' or 'potluck disk add PATH' makes room"
-    throw new StoreError('STORE_FULL', `no disk can take more blocks: ${reasons.join(', ')}; ${advice}`, {
+    throw new StoreError('STORE_FULL', `no disk can take more blocks: ${reasons.join(', ')}; ${diskAdvice.makeRoom}`, {
       retryable: true,
     })
   }

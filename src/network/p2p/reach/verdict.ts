@@ -1,5 +1,6 @@
 // Decides how others reach this peer (directly, through relays, or not at all) and says so in a sentence. Pure. What
 // peers found when they dialed back counts for more than the addresses that this peer believes it has.
+import * as networkAdvice from '../../../advice/network.ts'
 import { platform } from '../../../base/platform.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isLocalIp } from '../ip.ts'
@@ -129,13 +130,12 @@ function whyUndialable({ listens, results, mapped }: ReachFacts): string {
 }
 
 function portAdvice({ listens, port }: ReachFacts): string {
-  if (!listens)
-    return "To accept direct connections, this peer needs an address to listen on ('potluck start --listen')"
+  if (!listens) return networkAdvice.listen
   return `To allow direct connections, switch UPnP on in the router, or forward TCP port ${port ?? 4101} to this machine`
 }
 
 function noRelayAdvice(facts: ReachFacts): string {
   if (!facts.private) return `${portAdvice(facts)}; or connect to peers that relay`
   const port = facts.port ?? 4101
-  return `To connect across NAT routers, a private cluster needs one reachable machine: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints its invite). 'potluck config rendezvous' explains a way without an open port`
+  return networkAdvice.makeOneReachable(port)
 }

@@ -10,6 +10,7 @@ import {
   type Upgrader,
 } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import * as networkAdvice from '../../../advice/network.ts'
 import { abortable, withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -134,7 +135,7 @@ export class RendezvousTransport implements Transport {
   }
 
   createListener(): Listener {
-    throw new NetError('LISTEN_FAILED', "cannot listen on a rendezvous address; see 'potluck config rendezvous'")
+    throw new NetError('LISTEN_FAILED', `cannot listen on a rendezvous address; ${networkAdvice.seeRendezvous}`)
   }
 
   /** The attempt continues after the dial times out. libp2p then receives the connection through its upgrader. */

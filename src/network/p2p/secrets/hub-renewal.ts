@@ -2,6 +2,7 @@
 // only the peers whose addresses came from its invite or its user, and the members listed in the last renewal. Members
 // send the key only if the rotation excluded nobody: an excluded peer could pose as a hub to regain access.
 
+import * as inviteAdvice from '../../../advice/invites.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { withDeadline } from '../../../base/abort.ts'
 import { sameBytes } from '../../../base/bytes.ts'
@@ -65,7 +66,7 @@ export function renewed(
 ): Secrets {
   if (held.current.kind !== 'hub') throw refused('this peer is not a hub, so it does not accept hub keys')
   if (!known.includes(from) && !held.previous[0]?.members.includes(from))
-    throw refused(`${from} is not a member that this hub knows; give the hub a new invite from 'potluck invite --hub'`)
+    throw refused(`${from} is not a member that this hub knows; ${inviteAdvice.renewHub}`)
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
   if (generation > held.generation + rotationLimits.generationsAheadMax)

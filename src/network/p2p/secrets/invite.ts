@@ -3,6 +3,7 @@
 // place of the secret.
 import { createHash } from 'node:crypto'
 import * as dagCbor from '@ipld/dag-cbor'
+import * as inviteAdvice from '../../../advice/invites.ts'
 import { isLoopback } from '../../../core/address.ts'
 import { limits } from '../../../core/limits.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
@@ -135,9 +136,7 @@ export function decodeInvite(message: string): Invite | Ticket {
     return decodeBody(hub ? 'hub' : 'member', findBody(text.slice(index + prefix.length)))
   })
   if (!first)
-    throw invalid(
-      "this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; 'potluck invite' prints one",
-    )
+    throw invalid(`this is not an invite: an invite starts with 'potluck1-' or 'potluck2-'; ${inviteAdvice.print}`)
   if (others.some((other) => lineOf(other) !== lineOf(first))) throw invalid(several)
   return first
 }

@@ -7,6 +7,7 @@
 // secret and which get only the network key.
 
 import * as dagCbor from '@ipld/dag-cbor'
+import * as memberAdvice from '../../../advice/members.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -191,8 +192,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     requireRight(ledger, membership.self, 'replaceSecret')
     if (held?.current.kind !== 'member')
       throw new NetError('NOT_A_MEMBER', 'only a member of a private cluster can replace its secret')
-    if (exclude.includes(membership.self))
-      throw refused("a peer cannot exclude itself; 'potluck leave' leaves the cluster")
+    if (exclude.includes(membership.self)) throw refused(`a peer cannot exclude itself; ${memberAdvice.leave}`)
     const members = membership.members().filter(({ state, peer }) => state !== 'left' || peer === membership.self)
     const all = (ledger.hasRoles ? ledger.admitted() : members.map(({ peer }) => peer)).filter(
       (peer) => !exclude.includes(peer),

@@ -6,6 +6,7 @@
 // Secrets are immutable values. A member's secret that was never rotated is stored as its bare 32 bytes, as in older
 // potluck versions. Everything else is stored as a tag followed by dag-cbor.
 import { compare as compareBytes } from 'uint8arrays/compare'
+import * as inviteAdvice from '../../../advice/invites.ts'
 import { sameBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -98,7 +99,7 @@ export function inviteLine(
   if (current.kind !== 'member' && !hub)
     throw new NetError(
       'NOT_A_MEMBER',
-      "a hub cannot create invites because it has no cluster secret; run 'potluck invite' on a member",
+      `a hub cannot create invites because it has no cluster secret; ${inviteAdvice.createOnMember}`,
     )
   const bytes = hub ? keysOf(current).networkKey : current.bytes
   return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })

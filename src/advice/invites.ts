@@ -1,0 +1,24 @@
+// Advice about invites: where to get one, and how a machine or a hub gets back into its cluster.
+
+/** The command that readmits a machine. The invite must not grant more rights than that machine has. */
+export function inviteFor(role: string | undefined): string {
+  return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
+}
+
+export function readmitOther(role: string | undefined): string {
+  return `run '${inviteFor(role)}' here, and 'potluck join LINE' on that machine`
+}
+
+export function readmitSelf(role: string | undefined): string {
+  return `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join LINE' here`
+}
+
+export const rejoin = "to rejoin as a new member, run 'potluck join LINE' with a new invite"
+
+export const renewHub = "give the hub a new invite from 'potluck invite --hub'"
+
+export const print = "'potluck invite' prints one"
+
+export const createOnMember = "run 'potluck invite' on a member"
+
+export const neededByHub = "the hub needs a new invite from 'potluck invite --hub'"

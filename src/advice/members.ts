@@ -1,0 +1,15 @@
+// Advice about a cluster's members: their roles, versions and capacity, and how to remove them.
+
+export const offerSpace = "add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member"
+
+export const findAdmins = "'potluck members' shows the admins"
+
+export const leaveOrForgetElsewhere = "run 'potluck leave' here, or 'potluck forget' on another machine"
+
+export const list = "'potluck members' lists the members"
+
+export const forgetLost = "remove lost machines with 'potluck forget'"
+
+export const leave = "'potluck leave' leaves the cluster"
+
+export const addAdminFirst = "make another machine an admin first with 'potluck role MACHINE admin'"

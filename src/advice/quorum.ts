@@ -1,0 +1,57 @@
+// Advice for when too few voters are online for a strict operation, or their majority is lost for good.
+import { shellWord } from '../base/shell-word.ts'
+
+const recoverCommand = 'potluck recover --accept-loss'
+
+/**
+ * How the `presence` setting contributes to a missing majority: an absent machine has not set it, all members that
+ * offer space are sleepers, or all but the absent ones are.
+ */
+export type PresenceCause = 'unset' | 'allSleep' | 'restSleep'
+
+const presenceHints: Record<PresenceCause, string> = {
+  unset: "Writes do not wait for a machine on which 'potluck config presence sometimes' was run",
+  allSleep:
+    "Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on",
+  restSleep: "To let one machine take over alone, first run 'potluck config presence always' on it",
+}
+
+/** The machines that a refused operation needs. */
+export interface Absence {
+  count: number
+  /** Their names, as a list for people to read. */
+  names: string
+  presence: PresenceCause | undefined
+}
+
+export function startAbsent({ count, names, presence }: Absence): string {
+  if (count === 0) return "try again in a moment; 'potluck recover' says whether a majority is lost"
+  const forget =
+    count === 1
+      ? `it is gone for good, run 'potluck forget ${shellWord(names)}'`
+      : "they are gone for good, run 'potluck forget MACHINE' for each"
+  const hint = presence ? `. ${presenceHints[presence]}` : ''
+  return `start ${names}, or if ${forget} and then '${recoverCommand}'${hint}`
+}
+
+/** For a majority that is lost for good. */
+export function recover({ allSleep }: { allSleep: boolean }): string {
+  const first = allSleep ? "start all machines, or run 'potluck config presence always' on one; then " : ''
+  return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
+}
+
+export const seeRecovery = "see 'potluck recover'"
+
+export function startFounders(names: string | undefined): string {
+  return `start ${names ?? 'the others'}, or run 'potluck forget MACHINE' for each that is gone`
+}
+
+export const acceptLoss = "If they are gone for good, run 'potluck recover --accept-loss'"
+
+export function unblockRecovery({ couldRecoverAlone }: { couldRecoverAlone: boolean }): string {
+  return `start them, or run 'potluck forget' for each one that is lost${couldRecoverAlone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`
+}
+
+export function allowMinorityReads(folder: string): string {
+  return `After 'potluck folder set ${shellWord(folder)} --reads available', reads get the latest state that this machine has`
+}
