@@ -23,26 +23,27 @@ interface Component {
 const adapted = ['api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
 const formats = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
-const inLayer3 = (packages: string[], imports: string[] = ['base', 'core']): Component => ({
-  layer: 3,
-  imports,
+const inLayer4 = (packages: string[], imports: string[] = ['base', 'core']): Component => ({
+  layer: 4,
+  imports: ['advice', ...imports],
   packages: [...formats, ...packages],
 })
 
 /** The components of src, by directory name. */
 const components: Record<string, Component> = {
   base: { layer: 0, imports: [], packages: ['node:crypto', 'node:fs', 'node:timers'] },
+  advice: { layer: 1, imports: ['base'], packages: [] },
   core: {
-    layer: 1,
-    imports: ['base'],
+    layer: 2,
+    imports: ['advice', 'base'],
     packages: [...formats, '@ipld/dag-cbor', 'ipns', 'node:crypto', '@noble/hashes/*', 'hash-wasm'],
   },
-  api: { layer: 2, imports: ['base', 'core'], packages: [] },
-  placement: { layer: 2, imports: ['base', 'core'], packages: formats },
+  api: { layer: 3, imports: ['base', 'core'], packages: [] },
+  placement: { layer: 3, imports: ['base', 'core'], packages: formats },
   // `chattr` makes a file that is written in place.
-  store: inLayer3(['lmdb', 'node:child_process', ...disk]),
+  store: inLayer4(['lmdb', 'node:child_process', ...disk]),
   // `sync` makes many files durable at once, and a thread writes them.
-  files: inLayer3([
+  files: inLayer4([
     'ipfs-unixfs',
     'modern-tar',
     'compress-commons',
@@ -57,7 +58,7 @@ const components: Record<string, Component> = {
     'node:worker_threads',
     ...disk,
   ]),
-  p2p: inLayer3([
+  p2p: inLayer4([
     'libp2p',
     '@libp2p/*',
     'multicast-dns',
@@ -76,20 +77,20 @@ const components: Record<string, Component> = {
     'node:https',
     'ws',
   ]),
-  members: inLayer3(['@ipld/dag-cbor']),
-  rights: inLayer3([]),
-  routing: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core']),
-  exchange: inLayer3(['@ipld/dag-cbor']),
-  records: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
-  pins: inLayer3(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
+  members: inLayer4(['@ipld/dag-cbor']),
+  rights: inLayer4([]),
+  routing: inLayer4(['@ipld/dag-cbor'], ['api', 'base', 'core']),
+  exchange: inLayer4(['@ipld/dag-cbor']),
+  records: inLayer4(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
+  pins: inLayer4(['@ipld/dag-cbor'], ['api', 'base', 'core', 'placement']),
   folders: {
-    layer: 4,
+    layer: 5,
     imports: 'below',
     packages: [...formats, ...disk, '@ipld/dag-cbor', 'chokidar', 'ignore'],
   },
   // It applies the rules of a shared directory to what programs write.
   mount: {
-    layer: 5,
+    layer: 6,
     imports: ['base', 'core', 'folders'],
     packages: [
       ...formats,
@@ -104,13 +105,13 @@ const components: Record<string, Component> = {
     ],
   },
   home: {
-    layer: 5,
+    layer: 6,
     imports: 'below',
     packages: [...formats, ...disk, 'node:crypto', 'node:net', 'node:os', 'node:tls'],
   },
-  node: { layer: 6, imports: 'below', packages: [...formats, 'node:crypto', 'node:v8'] },
+  node: { layer: 7, imports: 'below', packages: [...formats, 'node:crypto', 'node:v8'] },
   operations: {
-    layer: 7,
+    layer: 8,
     imports: 'below',
     packages: [
       ...formats,
@@ -131,12 +132,12 @@ const components: Record<string, Component> = {
     ],
   },
   http: {
-    layer: 8,
+    layer: 9,
     imports: ['api', 'base', 'core', 'home', 'operations'],
     packages: [...formats, ...disk, 'fastify', '@fastify/busboy', 'mime', 'sax', 'node:*'],
   },
   sim: {
-    layer: 8,
+    layer: 9,
     imports: [
       'api',
       'base',
@@ -156,23 +157,23 @@ const components: Record<string, Component> = {
     packages: formats,
   },
   gateway: {
-    layer: 9,
+    layer: 10,
     imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
     packages: [...formats, 'node:crypto', 'node:http'],
   },
-  s3: { layer: 9, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },
-  webdav: { layer: 9, imports: adapted, packages: [...formats, 'node:*', 'sax', 'mime'] },
-  bench: { layer: 9, imports: 'below', packages: [...formats, 'node:*', 'libp2p', '@libp2p/*'] },
+  s3: { layer: 10, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },
+  webdav: { layer: 10, imports: adapted, packages: [...formats, 'node:*', 'sax', 'mime'] },
+  bench: { layer: 10, imports: 'below', packages: [...formats, 'node:*', 'libp2p', '@libp2p/*'] },
   // Runs in a browser, and knows the peer only by its API.
-  page: { layer: 11, imports: [], packages: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
-  servers: { layer: 10, imports: 'below', packages: ['node:crypto'] },
+  page: { layer: 12, imports: [], packages: ['preact', 'preact/hooks', 'htm/preact', 'uplot', 'uqr'] },
+  servers: { layer: 11, imports: 'below', packages: ['node:crypto'] },
   library: {
-    layer: 11,
+    layer: 12,
     imports: 'below',
     packages: [...formats, ...disk, 'node:os', 'node:stream', 'node:util/types'],
   },
-  cli: { layer: 11, imports: 'below', packages: [...formats, 'commander', 'cli-progress', 'uqr', 'node:*'] },
-  '': { layer: 12, imports: 'below', packages: [] },
+  cli: { layer: 12, imports: 'below', packages: [...formats, 'commander', 'cli-progress', 'uqr', 'node:*'] },
+  '': { layer: 13, imports: 'below', packages: [] },
 }
 
 /** These directories count as part of `operations`, which composes them and shares code with them. */
@@ -208,7 +209,7 @@ export function importDirection(sources: Source[]): Finding[] {
       if (path === undefined) return []
       const other = componentOf(path)
       if (other === own) return []
-      const below = other !== undefined && (components[other]?.layer ?? 12) < component.layer
+      const below = other !== undefined && (components[other]?.layer ?? 13) < component.layer
       const allowed = component.imports === 'below' ? below : below && component.imports.includes(other!)
       if (allowed) return []
       return [
