@@ -5,3 +5,8 @@ export const pipeIntoAdd = "to add its output, pipe it into 'potluck add -'"
 export const listNames = "'potluck name ls' shows all"
 
 export const addBeforeCollecting = "add or fetch them again before you run 'potluck gc'"
+
+export const findRoomForPin =
+  "run 'potluck doctor' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need"
+
+export const removeAllPins = "'potluck pin rm' removes all of these pins"

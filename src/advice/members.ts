@@ -13,3 +13,7 @@ export const forgetLost = "remove lost machines with 'potluck forget'"
 export const leave = "'potluck leave' leaves the cluster"
 
 export const addAdminFirst = "make another machine an admin first with 'potluck role MACHINE admin'"
+
+export function upgradeOrForget(outdatedCount: number): string {
+  return `upgrade and start ${outdatedCount === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
+}

@@ -1,5 +1,6 @@
 // The errors of pin operations, for requests that cannot be fulfilled. A copy that is late is not an error; it appears
 // in the pin's status.
+import * as memberAdvice from '../../advice/members.ts'
 import { CodedError } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 
@@ -21,6 +22,6 @@ export function upgradeText(feature: string, pending: readonly PeerId[]): string
 }
 
 export function upgradeTrouble(feature: string, pending: readonly PeerId[]): { what: string; mend: string } {
-  const mend = `upgrade and start ${pending.length === 1 ? 'it' : 'them'}, or run 'potluck forget' for a machine that is gone`
+  const mend = memberAdvice.upgradeOrForget(pending.length)
   return { what: `${feature} needs a newer potluck on ${pending.join(', ')}`, mend }
 }

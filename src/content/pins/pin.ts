@@ -3,6 +3,7 @@
 // observed-remove set: a removal wins over a coordinator's concurrent write, and a new request wins over an older
 // removal.
 import { CID } from 'multiformats/cid'
+import * as contentAdvice from '../../advice/content.ts'
 import { Lru } from '../../base/lru.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
@@ -293,7 +294,7 @@ export function withRequest(
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
-      `${cid} has been pinned ${others.length} times, and cannot be pinned again; 'potluck pin rm' removes all of these pins`,
+      `${cid} has been pinned ${others.length} times, and cannot be pinned again; ${contentAdvice.removeAllPins}`,
     )
   return {
     ...before,

@@ -1,6 +1,7 @@
 // The reports that coordinators give about their pins, and how other members ask for them. Many keys go into one
 // message. If an owner does not coordinate a key, or does not answer, the next owner is asked.
 
+import * as contentAdvice from '../../../advice/content.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
@@ -220,7 +221,7 @@ function whyNot(
     const unused = pin.pinRequests.some(({ offload }) => offload)
       ? ', and the machine that offloaded it is not used'
       : ''
-    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; run 'potluck doctor' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need`
+    const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; ${contentAdvice.findRoomForPin}`
     return { cause: 'room', why }
   }
   const seen = plan.target.filter((peer) => presence.seesPeer(peer)).length
