@@ -10,3 +10,22 @@ export const resume = "'potluck folder resume' continues it"
 export const resumeToWrite = "'potluck folder resume' resumes it"
 
 export const closeInstead = "'potluck folder close' stops synchronizing the whole folder on this machine"
+
+export const shortenName = "shorten it on another machine, or with 'potluck folder mv'"
+
+export const revertThere = "'potluck folder revert' there undoes that"
+
+export const relocateOrRestore =
+  "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore' brings it back"
+
+export const untilHolderDecides = "until 'potluck folder accept' or 'revert' is run on the machine that holds it"
+
+export const untilYouDecide = "until you run 'potluck folder accept' or 'revert'"
+
+export const moveOrSelect = "move it, or add it with 'potluck folder select'"
+
+export function selectOrMoveBack(path: string): string {
+  return `add '${path}' with 'potluck folder select', or move them back`
+}
+
+export const whereToFixRules = "on that machine, or with 'potluck folder put'"

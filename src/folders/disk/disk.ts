@@ -1,6 +1,7 @@
 // Synchronizes a folder with a local directory. The scanner reports local changes to the shared state, and the puller applies remote
 // ones. A file that has changed since it was scanned is never overwritten, and an inaccessible file never counts as deleted.
 
+import * as syncAdvice from '../../advice/sync.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -30,8 +31,7 @@ import { Deselection, recordSelection } from './selection/deselection.ts'
 import { Selection } from './selection/selection.ts'
 import { isLean } from './storage.ts'
 
-const alteredReason =
-  "they were changed or deleted on a receive-only machine; 'potluck folder revert' there undoes that"
+const alteredReason = `they were changed or deleted on a receive-only machine; ${syncAdvice.revertThere}`
 
 export class Disk implements FolderDisk {
   readonly workers: readonly Worker[]

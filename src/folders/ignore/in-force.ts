@@ -1,6 +1,7 @@
 // Decides which versions of an ignore file apply: the one on this disk and all in the shared state. An unreadable version is an
 // error unless it is about to be replaced, since pausing for it would also block its replacement. Pure.
 import type { CID } from 'multiformats/cid'
+import * as syncAdvice from '../../advice/sync.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Block, codecs } from '../../core/block.ts'
 import { FoldersError } from '../errors.ts'
@@ -33,7 +34,7 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
   } catch (error) {
     if (isChangedHere && !isChangedElsewhere) return rules
     const why = `the rules in '${shared.name}' from ${shared.machine} cannot be read: ${sentenceOf(error)}`
-    throw new FoldersError('FOLDER_PAUSED', `${why} (on that machine, or with 'potluck folder put')`)
+    throw new FoldersError('FOLDER_PAUSED', `${why} (${syncAdvice.whereToFixRules})`)
   }
   return rules
 }

@@ -1,6 +1,7 @@
 // Paths that could not be written, why, and when each is tried again. This is kept in memory only: after a restart every path
 // is tried at once.
 
+import * as syncAdvice from '../../../advice/sync.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -20,7 +21,7 @@ interface Failure {
  */
 function reasonOf(path: string, error: unknown): string {
   if (error instanceof Error && codeOf(error.cause) === 'ENAMETOOLONG' && longNamesIn(path).length > 0)
-    return `cannot write '${path}': the name is too long for this disk; shorten it on another machine, or with 'potluck folder mv'`
+    return `cannot write '${path}': the name is too long for this disk; ${syncAdvice.shortenName}`
   const isRefusal = error instanceof Error && ['ENOENT', 'EINVAL', 'EILSEQ'].includes(codeOf(error.cause) ?? '')
   const character = isRefusal ? /[\\:*?"<>|\p{Cc}]/u.exec(path)?.[0] : undefined
   if (character === undefined) return sentenceOf(error)

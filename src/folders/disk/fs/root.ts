@@ -2,6 +2,7 @@
 // its files.
 
 import { dirname, join, sep } from 'node:path'
+import * as syncAdvice from '../../../advice/sync.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { pathIn } from '../../../content/files/write/names.ts'
 import { FoldersError } from '../../errors.ts'
@@ -12,9 +13,6 @@ import type { FileStat, UserFiles } from './user-files.ts'
 
 /** The most entries that are examined to recognize a directory. */
 const examinedMax = 1_000
-
-const restoreHint =
-  "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore' brings it back"
 
 export const silentText = (path: string): string => `the disk of '${path}' does not answer`
 
@@ -55,13 +53,16 @@ export class Root {
     })
     if (now?.kind !== 'folder') {
       this.isAway('')
-      throw new FoldersError('FOLDER_PAUSED', `'${this.path}' is not there; is its disk connected? ${restoreHint}`)
+      throw new FoldersError(
+        'FOLDER_PAUSED',
+        `'${this.path}' is not there; is its disk connected? ${syncAdvice.relocateOrRestore}`,
+      )
     }
     const { opening } = this.#index
     if (!(await this.isSame('', opening, now)))
       throw new FoldersError(
         'FOLDER_PAUSED',
-        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${restoreHint}`,
+        `'${this.path}' is not the folder that was opened, and has none of its files; connect its disk, or close the folder and open it again to have all files written there. ${syncAdvice.relocateOrRestore}`,
       )
     if (opening?.device !== now.device || opening.fingerprint !== now.fingerprint)
       await this.#index.write([{ opening: { device: now.device, fingerprint: now.fingerprint } }])

@@ -1,6 +1,7 @@
 // Held files: paths that are neither shared nor overwritten nor removed until the user accepts or reverts them. A hold
 // records the content of the path. It also ends when the user changes that content, or when the folder's current
 // version becomes equal to it.
+import * as syncAdvice from '../../../advice/sync.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
@@ -128,5 +129,5 @@ export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] |
 }
 
 export function heldHere(path: string): FoldersError {
-  return new FoldersError('FOLDER_PAUSED', `'${path}' is held until 'potluck folder accept' or 'revert' is run on the machine that holds it`)
+  return new FoldersError('FOLDER_PAUSED', `'${path}' is held ${syncAdvice.untilHolderDecides}`)
 }

@@ -2,6 +2,7 @@
 // differs is then held instead of shared. The evidence is a time that no edit can produce: deleting or replacing a file gives its
 // directory a new time, and changing it gives it a new change time. A single file that was copied back is an ordinary edit.
 
+import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import type { Inspected } from '../fs/inspector.ts'
@@ -152,7 +153,10 @@ export class RollbackDetector {
 
   #found(indexedMs: number): void {
     const { log, root } = this.#deps
-    if (!this.#isNew) log.warn(`'${root.path}' is older than when it was last synchronized; files that differ are held until you run 'potluck folder accept' or 'revert'`)
+    if (!this.#isNew)
+      log.warn(
+        `'${root.path}' is older than when it was last synchronized; files that differ are held ${syncAdvice.untilYouDecide}`,
+      )
     this.#isNew = true
     this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)
   }

@@ -1,5 +1,6 @@
 // One pass over a folder, or over some paths of it, by listing and `stat` alone. It yields the paths that may have changed.
 
+import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { evictedBy } from '../../../content/files/system/placeholders.ts'
@@ -47,8 +48,7 @@ interface IndexedPath {
   isFolder: boolean
 }
 
-const unselectedReason =
-  "it is outside the part of the folder that this machine keeps; move it, or add it with 'potluck folder select'"
+const unselectedReason = `it is outside the part of the folder that this machine keeps; ${syncAdvice.moveOrSelect}`
 
 const indexedPathOf = ({ path, item }: IndexEntry): IndexedPath => ({ path, isFolder: item.type === 'folder' })
 

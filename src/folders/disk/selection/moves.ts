@@ -1,5 +1,6 @@
 // Extends the selection (the paths that this machine keeps) when selected paths are renamed. Otherwise a local rename
 // would delete the files from the folder, and a remote rename would remove them from this disk.
+import * as syncAdvice from '../../../advice/sync.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { FoldersError } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
@@ -72,7 +73,7 @@ export class SelectionMoves {
     }
     const roots = new Set(added.values().map((path) => exclusions.tracked.unselectedRoot(path) ?? path))
     if (added.size === 0 || (await this.#select([...added]))) return [...roots]
-    const why = `too many files were moved out of the selection; add '${[...roots][0]}' with 'potluck folder select', or move them back`
+    const why = `too many files were moved out of the selection; ${syncAdvice.selectOrMoveBack([...roots][0]!)}`
     throw new FoldersError('FOLDER_PAUSED', why)
   }
 
