@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import lock from '../package-lock.json' with { type: 'json' }
+import { suggestedCommands } from './tidy/commands.ts'
 import * as layers from './tidy/layers.ts'
 import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
@@ -54,6 +55,7 @@ check('no two classes share a name', () => style.duplicateClasses(sources))
 check('files and functions are short', () => style.lengths(sources, tooLong))
 check('time and randomness come from ports', () => style.ports(sources, ownTime))
 check('one module knows the operating system', () => platformReads(sources))
+check('core, content, network and folders name no command', () => suggestedCommands(sources))
 check('nothing is silenced without a reason', () => style.silenced(sources))
 check('only erasable TypeScript syntax and named exports are used', () => style.plainSyntax(sources))
 check('options are read', () => promises.unreadOptions(sources))

@@ -1,6 +1,7 @@
 // Runs each check of tidy.test.ts on invalid and valid sources, to prove that it can fail.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { suggestedCommands } from './commands.ts'
 import * as layers from './layers.ts'
 import * as promises from './promises.ts'
 import { type Finding, parse, type Source } from './source.ts'
@@ -312,6 +313,19 @@ test('error codes: a code that is never thrown, or has no exit code, is found', 
     /nothing throws NEVER/,
   )
   finds(promises.errorCodes(files(sources)), /src\/peer\/home\/errors\.ts: is missing/)
+})
+
+test('a command in a string of the lower components is found, unlike prose, comments and hash domains', () => {
+  const sources = files({
+    'src/cli/a.ts': "root.command('gc'); root.command('invite')",
+    'src/advice/a.ts': "const a = 'potluck gc'",
+    'src/core/a.ts': "const a = 'potluck invite'",
+    'src/content/store/a.ts': 'const a = `run potluck gc now`',
+    'src/folders/a.ts': `const a = "run 'potluck " + name`,
+    'src/folders/b.ts': "// See 'potluck gc'.\nconst a = 'potluck needs more memory'",
+    'src/network/p2p/secrets/invite.ts': "hash('potluck invite')\nconst a = 'potluck invite --hub'",
+  })
+  finds(suggestedCommands(sources), /core\/a\.ts:1/, /store\/a\.ts:1/, /folders\/a\.ts:1/, /invite\.ts:2/)
 })
 
 test('README: commands that do not exist are found', () => {

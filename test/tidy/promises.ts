@@ -150,7 +150,7 @@ export function missingPaths(document: { path: string; text: string }, tracked: 
 }
 
 /** Commands are declared as `define(parent, { name: 'start', … })`, or with commander's own `.command('pin')`. */
-function commandNames(sources: Source[]): string[] {
+export function commandNames(sources: Source[]): string[] {
   const calls = sources
     .filter(({ path }) => path.startsWith('src/cli/'))
     .flatMap(({ program }) => [...nodesOf(program)].map(({ node }) => node))
