@@ -126,7 +126,7 @@ export class Session implements FetchSession {
     let isSkipped = false
     const skip = () => {
       isSkipped = true
-      reject(new ExchangeError('NO_PROVIDERS', `nobody who was asked has ${cid}`, { retryable: true }))
+      reject(new ExchangeError('NO_PROVIDERS', `none of the peers that were asked has ${cid}`, { retryable: true }))
     }
     const begin = (block: Block) => {
       if (isSkipped || signal?.aborted) return
@@ -255,13 +255,13 @@ export class Session implements FetchSession {
     )
     for (const cid of coming) this.#wants.await(peer, cid)
     if (coming.length > 0) this.#dispatch()
-    const cids = assigned.length === 0 && out === 0 && !window.isDoubtful ? this.#steal(peer, most) : own
+    const cids = assigned.length === 0 && out === 0 && !window.isDoubtful ? this.#steal(window, most) : own
     const sizeOf = isDownloadLimited ? (cid: CID) => this.#wants.get(cid)?.sizeBytes : undefined
     if (cids.length > 0) this.#pace.spend(window.ask(cids, sizeOf))
   }
 
   /** Picks blocks to request from an idle supplier although they are already outstanding at others. */
-  #steal(peer: PeerId, most: number): CID[] {
+  #steal(idle: SupplierWindow, most: number): CID[] {
     const { isTotal, moreAskers, withoutBlockMs } = this.#stalls
     // While other suppliers deliver, a block requested only from silent ones counts as not requested.
     const windows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
@@ -269,10 +269,10 @@ export class Session implements FetchSession {
     // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
     const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
     // Background fetches wait before they steal. A repair consists of many short fetches, and would otherwise receive
-    // the last blocks of each twice.
-    const mayWait = this.#options.background && withoutBlockMs < exchangeLimits.askMoreMs
+    // the last blocks of each twice. So would a series of files from equally fast suppliers.
+    const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
     const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
-    return this.#wants.steal(peer, { most, few, moreAskers, silent })
+    return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
   }
 
   #progressed(window: SupplierWindow, bytes: number): void {
@@ -312,9 +312,9 @@ export class Session implements FetchSession {
       this.#suppliers.drop(window, sentenceOf(error))
       return
     }
-    window.received(bytes.byteLength)
-    if (this.#wants.received(cid))
-      await Promise.all([...this.#deps.siblings.share(block, peer), this.#take(block, peer)])
+    const isFirst = this.#wants.received(cid)
+    window.received(bytes.byteLength, { isFirst })
+    if (isFirst) await Promise.all([...this.#deps.siblings.share(block, peer), this.#take(block, peer)])
     this.#sendRequests(window)
   }
 

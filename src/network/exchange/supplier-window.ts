@@ -8,6 +8,8 @@ import type { Supplier } from './supplier.ts'
 
 const firstWindowBytes = 2 * 1024 * 1024
 const firstGuessBytes = 256 * 1024
+/** How many blocks a supplier may deliver late, after another has, and how many timely ones make up for one of them. */
+const lateBlocks = { most: 2, offsetBy: 50 }
 
 export class SupplierWindow {
   readonly supplier: Supplier
@@ -23,6 +25,7 @@ export class SupplierWindow {
   #receivedBytes = 0
   #unanswered = 0
   #askedBytes = 0
+  #lateBlocks = 0
 
   constructor(supplier: Supplier, nowMs: number) {
     this.supplier = supplier
@@ -45,6 +48,11 @@ export class SupplierWindow {
   /** True if the supplier has delivered nothing and has unanswered requests, even for blocks that others have sent. */
   get isDoubtful(): boolean {
     return !this.#hasDelivered && this.#unanswered > 0
+  }
+
+  /** True if other suppliers have often been faster with a block. Asking this one as well then only wastes traffic. */
+  get isOftenLate(): boolean {
+    return this.#lateBlocks > lateBlocks.most
   }
 
   get guessBytes(): number {
@@ -90,7 +98,8 @@ export class SupplierWindow {
     return true
   }
 
-  received(sizeBytes: number): void {
+  received(sizeBytes: number, { isFirst }: { isFirst: boolean }): void {
+    this.#lateBlocks = Math.max(0, this.#lateBlocks + (isFirst ? -1 / lateBlocks.offsetBy : 1))
     this.#hasDelivered = true
     this.#guessBytes += (Math.max(sizeBytes, 512) - this.#guessBytes) / 8
     this.#receivedBytes += sizeBytes

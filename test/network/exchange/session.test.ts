@@ -135,6 +135,34 @@ test('a slow provider does not decide when a fetch ends', async () => {
   assert.ok(withSlow < 1.5 * alone + 500, `${withSlow} ms with a slow one, ${alone} ms without`)
 })
 
+async function fetchSeries(speeds: number[]) {
+  await using world = new World()
+  const dag = dagOf({ leaves: 256, leafBytes: MiB / 4, width: 4 })
+  const providers: WorldPeer[] = []
+  for (const [at, bytesPerSecond] of speeds.entries())
+    providers.push(await world.provider(`provider ${at}`, dag.blocks, { delayMs: 1, bytesPerSecond }))
+  const fetcher = await world.peer('fetcher')
+  using lease = fetcher.store.lease('fetch')
+  const startMs = world.clock.monotonicMs()
+  const fetchEach = async () => {
+    await using session = fetcher.exchange.session(dag.root, lease)
+    for (const { cid } of dag.blocks.slice(256, 320)) await session.fetchDag(cid)
+  }
+  await world.clock.until(fetchEach())
+  const sent = providers.reduce((sum, { exchange }) => sum + exchange.status().bytesSent, 0)
+  return { tookMs: world.clock.monotonicMs() - startMs, overhead: sent / dag.bytes - 1 }
+}
+
+test('a series of files from equally fast providers is hardly sent twice', async () => {
+  const { overhead } = await fetchSeries([20 * MiB, 20 * MiB])
+  assert.ok(overhead < 0.05, `${overhead}`)
+})
+
+test('a slow provider does not delay a series of files', async () => {
+  const [alone, withSlow] = [await fetchSeries([20 * MiB]), await fetchSeries([MiB / 4, 20 * MiB])]
+  assert.ok(withSlow.tookMs < 1.5 * alone.tookMs, `${withSlow.tookMs} ms instead of ${alone.tookMs}`)
+})
+
 test('a provider that sends corrupt blocks is dropped, and they are not stored', async () => {
   await using world = new World()
   const dag = dagOf({ leaves: 100, leafBytes: 10_000 })
