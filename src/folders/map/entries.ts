@@ -2,6 +2,7 @@
 // dot of its write, and the earlier versions. Joining two rows needs no clock and no common ancestor. An entry stays
 // live if both sides have it, or if the other side has not seen its dot; otherwise a machine that saw it has ended it,
 // and it becomes a version. Joins converge in any order. Pure.
+import { textOf } from '../../base/bytes.ts'
 import type { Item } from '../types.ts'
 import { neverHad } from './repeated-dots.ts'
 import { thinned } from './thinning.ts'
@@ -165,13 +166,14 @@ export function keyOfDot({ writer, count }: Dot): string {
 }
 
 // Two writes share a dot only if a disk was rolled back unnoticed. The key includes the content, so that both are kept.
+// It uses the bytes of the CID, because a CID keeps its string form in memory for as long as its node is cached.
 function keyOfEntry({ dot, item }: Entry): string {
-  return `${keyOfDot(dot)} ${contentKey(item)}`
+  return `${keyOfDot(dot)} ${item.type} ${item.type === 'folder' ? '' : textOf(item.cid.bytes)}`
 }
 
 function sorted(live: readonly Entry[]): Entry[] {
   return uniqueBy(live, keyOfEntry).sort(
-    (a, b) => compareDots(a.dot, b.dot) || compareTexts(keyOfEntry(a), keyOfEntry(b)),
+    (a, b) => compareDots(a.dot, b.dot) || compareTexts(contentKey(a.item), contentKey(b.item)),
   )
 }
 
@@ -184,7 +186,6 @@ export function compareTexts(a: string, b: string): number {
 }
 
 function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
-  // The usual case. Avoid computing a key: a CID caches its string form, which is several times larger than its bytes.
   if (items.length <= 1) return [...items]
   const seen = new Set<string>()
   return items.filter((item) => {

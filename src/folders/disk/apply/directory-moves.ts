@@ -181,7 +181,10 @@ export class DirectoryMoves {
     const { index } = this.#deps
     const entryOf = (entry: IndexEntry): MovedEntry => {
       const newPath = to + entry.path.slice(from.length)
-      return { entry, newPath, atSource: index.wanted(entry.path), atTarget: index.wanted(newPath) }
+      const [atSource, atTarget] = [index.wanted(entry.path), index.wanted(newPath)]
+      // Equal items share one object, since their CIDs take most of the memory of a large move.
+      const item = atTarget?.item && isSameItem(entry.item, atTarget.item) ? atTarget.item : entry.item
+      return { entry: { ...entry, item }, newPath, atSource, atTarget }
     }
     const top = index.get(from)
     if (top) yield entryOf(top)

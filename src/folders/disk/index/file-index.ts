@@ -341,8 +341,9 @@ export class FileIndex {
     }
   }
 
+  // Keys are joined, because V8 keeps every part of a concatenated string alive, and a move makes four keys per file.
   #entryKey(path: string): string {
-    return `${this.#prefix}known/${placeOf(path)}`
+    return [this.#prefix, 'known/', placeOf(path)].join('')
   }
 
   /** Keys of one directory are adjacent, so it is inspected and synced once, and a batch changes few pages of the table. */
@@ -350,7 +351,7 @@ export class FileIndex {
     let depth = 1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++
     const order = item ? `1/${1_000 + depth}` : `0/${9_999 - depth}`
-    return `${this.#prefix}wanted/${order}/${placeOf(path)}`
+    return [this.#prefix, 'wanted/', order, '/', placeOf(path)].join('')
   }
 
   #asideKey(file: string): string {
