@@ -150,9 +150,9 @@ class FakeCluster {
     return recordOf(pinKey(cid), encodePin(pin))
   }
 
-  /** Removes the last of the initial members, if it is still there. The first is the coordinator. */
+  /** Removes the last member, unless that is the coordinator, which is the first. */
   loseOne(): void {
-    this.#members.delete(this.#all.at(-1)!.peer)
+    if (this.#members.size > 1) this.#members.delete(this.#all[this.#members.size - 1]!.peer)
     this.#view = viewOf([...this.#members.values()])
   }
 }

@@ -29,7 +29,7 @@ export async function startPeer(scope: AsyncDisposableStack, home: string, ...fl
   const api = `127.0.0.1:${await freePort()}`
   const args = [launcher, '--home', home, 'start', ...local, '--api', api, '--copies', '3', ...flags]
   const program = scope.use(new Program(process.execPath, [...heapFlags, ...args]))
-  await until('potluck listens', () => fetch(`http://${api}/health`).then(({ ok }) => ok), 600_000)
+  await program.until('potluck listens', () => fetch(`http://${api}/health`).then(({ ok }) => ok), 600_000)
   await until('potluck is ready', () => potluck(home, 'members').then(Boolean))
   return program
 }

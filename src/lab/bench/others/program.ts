@@ -35,9 +35,13 @@ export function succeeds(command: string, args: string[]): Promise<boolean> {
 
 export class Program implements AsyncDisposable {
   readonly #child: ReturnType<typeof spawn>
+  #lastErrors = ''
 
   constructor(command: string, args: string[], env: Record<string, string> = {}) {
-    this.#child = spawn(command, args, { stdio: 'ignore', env: { ...process.env, ...env } })
+    this.#child = spawn(command, args, { stdio: ['ignore', 'ignore', 'pipe'], env: { ...process.env, ...env } })
+    this.#child.stderr?.on('data', (text) => {
+      this.#lastErrors = (this.#lastErrors + text).slice(-2_000)
+    })
     // A failure to spawn shows later, as a timeout while the caller waits for the program to be ready.
     this.#child.on('error', () => {})
   }
@@ -46,7 +50,15 @@ export class Program implements AsyncDisposable {
     return this.#child.pid
   }
 
+  /** Like `until`, but throws with the end of the program's error output if the program exits first. */
+  async until(what: string, condition: () => Promise<boolean>, forMs?: number): Promise<void> {
+    const hasExited = (): boolean => (this.#child.exitCode ?? this.#child.signalCode) !== null
+    await until(what, async () => hasExited() || (await condition()), forMs)
+    if (hasExited()) throw new Error(`the program exited while the benchmark waited until ${what}: ${this.#lastErrors}`)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#child.stderr?.destroy()
     const { pid, exitCode, signalCode } = this.#child
     if (pid === undefined || exitCode !== null || signalCode !== null) return
     const ended = once(this.#child, 'exit')
@@ -55,20 +67,27 @@ export class Program implements AsyncDisposable {
   }
 }
 
-/** A port on loopback that nobody uses now. */
+/** Below the ephemeral ports, which the system may give to any process before the program binds its own. */
+const ports = { first: 10_100, count: 1_900 }
+let nextPort = process.pid * 97
+
+/** A port on loopback that is not in use now. */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  server.close()
-  return port
+  for (let tried = 0; tried < ports.count; tried++) {
+    const port = ports.first + (nextPort++ % ports.count)
+    const server = createServer().listen(port, '127.0.0.1')
+    if (!(await once(server, 'listening').catch(() => false))) continue
+    await once(server.close(), 'close')
+    return port
+  }
+  throw new Error(`all ${ports.count} ports from ${ports.first} are in use`)
 }
 
 /** Polls until the condition is true; a rejection counts as false. Throws after `forMs`. */
 export async function until(what: string, condition: () => Promise<boolean>, forMs = readyMs): Promise<void> {
   const startedMs = systemClock.monotonicMs()
   while (!(await condition().catch(() => false))) {
-    if (systemClock.monotonicMs() - startedMs > forMs) throw new Error(`waited in vain: ${what}`)
+    if (systemClock.monotonicMs() - startedMs > forMs) throw new Error(`timed out waiting until ${what}`)
     await sleep(systemClock, pollMs)
   }
 }
