@@ -35,8 +35,7 @@ export class Renames {
   /** Records a changed path as the possible source of a rename. */
   note({ path, entry, now, volume }: Inspected): void {
     if (entry?.tag === undefined || (now && volume.stableInodes && isSameObject(entry.stat, now))) return
-    const keys = [inodeKey(entry.stat)]
-    if (!now) keys.push(`path ${path}`, ...contentKeys(path, entry.item, entry.stat))
+    const keys = now ? [inodeKey(entry.stat)] : vanishedKeys(entry)
     if (!now && entry.item.type === 'folder' && !volume.birthTimes)
       keys.push(namesKey(Array.from(this.#deps.index.in(path), (child) => nameOf(child.path))))
     for (const key of keys) this.#departed.set(key, entry)
@@ -54,6 +53,8 @@ export class Renames {
       const isVacated = this.#departed.get(`path ${entry.path}`) === entry
       origins.set(path, { entry, isCarried: entry.path === this.#formerPath(path), isVacated })
       if (entry.item.type === 'folder') this.#directories.set(path, entry.path)
+      // Free the keys now: editing the map, which comes next, is when a large rename needs the most memory.
+      for (const key of vanishedKeys(entry)) if (this.#departed.peek(key) === entry) this.#departed.delete(key)
     }
     // A match by inode takes precedence over a match by similarity.
     for (const { inspected } of present) take(inspected, [this.#byInode(inspected)])
@@ -108,6 +109,10 @@ export function inodeKey({ kind, inode }: FileStat): string {
 /** The stat with its inode number rounded to a double, as older versions indexed it. */
 export function withRoundedId(stat: FileStat): FileStat {
   return typeof stat.inode === 'bigint' ? { ...stat, inode: Number(stat.inode) } : stat
+}
+
+function vanishedKeys({ path, item, stat }: IndexEntry): string[] {
+  return [inodeKey(stat), `path ${path}`, ...contentKeys(path, item, stat)]
 }
 
 /** Keys by content and time; none for empty files, which are all alike. Times are rounded, as a FAT remount does. */
