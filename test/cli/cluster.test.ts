@@ -74,10 +74,10 @@ test('a name that is given while adding works as a REF in every command', async 
   // The first name, of the same content, shows it too.
   const refused = await ben().run('pin', 'rm', String(cid))
   assert.equal(refused.code, 1)
-  assert.match(refused.stderr, /STILL_NAMED.*'potluck name rm team\/\w+' first, or --force/)
+  assert.match(refused.stderr, /STILL_NAMED.*'potluck name rm team\/\w+' first, or use --force/)
   assert.equal((await ben().run('pin', 'rm', 'LICENSE', '--force')).code, 0)
   const next = await anna().run('add', join(import.meta.dirname, '../../README.md'), '--name', 'team/licence')
-  assert.match(next.stderr, new RegExp(`team/licence showed ${cid} before, which stays`))
+  assert.match(next.stderr, new RegExp(`team/licence previously pointed to ${cid}, which is still stored`))
 })
 
 test('compare-and-set writes only if the version is unchanged', async () => {
@@ -86,7 +86,7 @@ test('compare-and-set writes only if the version is unchanged', async () => {
   assert.equal((await ben().run('name', 'set', 'motd', 'two', '--if-version', version)).code, 0)
   const late = await cleo().run('name', 'set', 'motd', 'three', '--if-version', version)
   assert.equal(late.code, 1)
-  assert.match(late.stderr, /'motd' has another version/)
+  assert.match(late.stderr, /'motd' has changed, and its version is now/)
   assert.equal((await get(cleo(), 'motd')).value, 'two')
 })
 
@@ -148,7 +148,7 @@ test('watch reports changes as they happen', async () => {
 test('a peer that leaves is out of the ring, keeps nothing and is alone; the names stay', async () => {
   const left = await cleo().run('leave')
   assert.equal(left.code, 0, left.stderr)
-  assert.match(left.stderr, /access keys that it made no longer work/)
+  assert.match(left.stderr, /access keys created on that machine no longer work/)
   await until('the others see it go', async () => {
     const { lines } = await anna().run('members')
     return lines.find(({ peerId }) => peerId === cleo().peerId)?.state === 'left'
@@ -165,12 +165,12 @@ test('a peer that leaves is out of the ring, keeps nothing and is alone; the nam
 test('a lost member can be forgotten, one that is alive cannot', async () => {
   const refused = await anna().run('forget', ben().peerId)
   assert.equal(refused.code, 2)
-  assert.match(refused.stderr, /is alive/)
+  assert.match(refused.stderr, /is online: run 'potluck leave'/)
   await ben().end('SIGKILL')
   await until('its death is noticed', async () => !(await alive(anna())).includes(ben().peerId))
   const forgotten = await anna().run('forget', ben().peerId)
   assert.equal(forgotten.code, 0)
-  assert.match(forgotten.stderr, /access keys that it made no longer work/)
+  assert.match(forgotten.stderr, /access keys created on that machine no longer work/)
   const { lines } = await anna().run('members')
   assert.ok(!lines.some(({ peerId }) => peerId === ben().peerId))
   assert.equal((await get(anna(), 'door', '-r', 'all')).acks, 1)
@@ -183,7 +183,7 @@ test('a forgotten machine reports that it was forgotten, and rejoins as a new me
   await until('it is told', async () => (await ben().run('name', 'get', 'door')).code === 7)
   for (const args of [['members'], ['leave'], ['name', 'set', 'door', 'red'], ['cat', 'team/handbook']]) {
     const { code, stderr } = await ben().run(...args)
-    assert.deepEqual([code, /was forgotten by .*'potluck join LINE'/.test(stderr)], [7, true], stderr)
+    assert.deepEqual([code, /was forgotten by .*'potluck join INVITE'/.test(stderr)], [7, true], stderr)
   }
   const shutOut = await anna().run('rotate', '--exclude', old)
   assert.equal(shutOut.code, 0, shutOut.stderr)
@@ -201,6 +201,6 @@ test('a peer does not begin to leave while no other member can take over its dat
   const lone = await program.start('lone')
   assert.equal((await lone.run('name', 'set', 'only/copy', 'here')).code, 0)
   const refused = await lone.run('leave')
-  assert.deepEqual([refused.code, /nobody can take over/.test(refused.stderr)], [4, true], refused.stderr)
+  assert.deepEqual([refused.code, /no machine can take over/.test(refused.stderr)], [4, true], refused.stderr)
   assert.equal((await get(lone, 'only/copy')).value, 'here')
 })

@@ -199,8 +199,8 @@ test('a path that cannot be shared is refused with a reason', async () => {
   await writeFile(program.path('file'), 'a file')
   for (const [path, why] of [
     [program.path('nowhere'), /there is no such file or folder/],
-    [program.path('file'), /is not a folder/],
-    [join(anna.home, 'blocks'), /is in the home of this peer/],
+    [program.path('file'), /is not a directory/],
+    [join(anna.home, 'blocks'), /is in potluck's home directory/],
   ] as const) {
     const ran = await anna.run('folder', 'share', path)
     assert.notEqual(ran.code, 0)
@@ -212,13 +212,13 @@ test('a path that cannot be shared is refused with a reason', async () => {
   await symlink(here, second)
   await symlink(anna.home, home)
   for (const [path, why] of [
-    [here, /is the folder 'again' already/],
-    [second, /is the folder 'again' already/],
-    [join(second, 'sub'), /one in the other/],
-    [home, /is in the home of this peer/],
+    [here, /is already shared as the folder 'again'/],
+    [second, /is already shared as the folder 'again'/],
+    [join(second, 'sub'), /cannot be inside another/],
+    [home, /is in potluck's home directory/],
   ] as const) {
     assert.match((await anna.run('folder', 'share', path, '--name', 'twice')).stderr, why)
-    assert.match((await anna.run('folder', 'open', 'again', path)).stderr, /already|one in the other|home of this peer/)
+    assert.match((await anna.run('folder', 'open', 'again', path)).stderr, /already|inside another|potluck's home directory/)
   }
   for (const [path, why] of [
     [program.path('nowhere'), /there is no such file/],
@@ -232,7 +232,7 @@ test('a path that cannot be shared is refused with a reason', async () => {
   for (const name of ['bare', 'sent']) assert.equal(done(await anna.run('folder', 'status', name)).state, 'in step')
   const costOf = async (...flags: string[]) => (await anna.run('folder', 'status', 'again', ...flags)).lines[0]?.disk
   assert.deepEqual([typeof (await costOf()), typeof (await costOf('--disk'))], ['undefined', 'object'])
-  assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, is being read for the first time/)
+  assert.match((await anna.run('ls', 'bare')).stderr, /it is empty, its first scan is still running/)
 })
 
 test('files added by reference do not count as a copy of a folder with the same content', async () => {
@@ -286,7 +286,7 @@ test('restore without a time undoes rm -rf of the whole directory, and private f
 test('a receive-only machine reports its mode, and does not roll back the others', async () => {
   done(await ben.run('folder', 'open', 'keys', program.path('keys of ben'), '--receive-only'))
   assert.equal(done(await ben.run('folder', 'status', 'keys')).mode, 'receive')
-  assert.match((await ben.run('folder', 'restore', 'keys', '--at', '1s')).stderr, /change it on another one/)
+  assert.match((await ben.run('folder', 'restore', 'keys', '--at', '1s')).stderr, /make the change on another machine/)
 })
 
 test('undoing deletions keeps the additions and edits that were made at the same time', async () => {

@@ -21,7 +21,7 @@ test('a peer whose home directory was replaced refuses writes and exits', async 
   // It may notice before it is asked, and is not there any more then.
   const { code, stderr } = await anna.run('rotate')
   assert.notEqual(code, 0)
-  assert.match(stderr, /home .* was deleted, moved or replaced|no peer is running|broke off/)
+  assert.match(stderr, /home .* was deleted, moved or replaced|no peer is running|closed the connection before/)
   assert.deepEqual(await exit, [1, null])
   for (const path of others) assert.equal(await readFile(path, 'utf8'), 'of another')
 })

@@ -61,5 +61,5 @@ test('the open network has no cluster names, but IPNS works', async () => {
     ['set', 'motd', 'hello'],
     ['publish', 'motd'],
   ])
-    assert.match((await dora.run('name', ...args)).stderr, /an open network has no members/)
+    assert.match((await dora.run('name', ...args)).stderr, /the open network, which has no members/)
 })

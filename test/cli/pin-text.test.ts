@@ -45,7 +45,7 @@ test('the line of a pin shows its label, date, creator and number of machines', 
     line({ held: 2, state: 'waiting', why: 'it is full', cause: 'room' }),
     /, on 2 of 3 machines: it is full$/,
   )
-  const all = '3 copies are wanted, and 2 members can hold it; others follow when more join'
+  const all = '3 copies are wanted, and 2 members can hold it; more copies are made when more machines join'
   assert.match(line({ held: 2, state: 'waiting', why: all, cause: 'members' }), /, on 2 machines$/)
   // Of a shared folder only those count as holders that do not have it open.
   assert.match(
@@ -84,7 +84,7 @@ test('the detailed view of a pin shows every holder, the remaining bytes and the
       '  until 2030-01-01T00:00:00.000Z',
     ].join('\n'),
   )
-  assert.match(pinPage({ ...pin, bytesPerSecond: 0 }, nowMs), /1\.0 KiB to go, nothing is on its way now\n/)
+  assert.match(pinPage({ ...pin, bytesPerSecond: 0 }, nowMs), /1\.0 KiB to go, no transfer is running\n/)
   const alone: PinInfo = { ...pin, size: null, places: [], bytesToGo: 0, state: 'held' }
   assert.match(pinPage(alone, nowMs), /^bafy\n {2}1 of 3 copies, held\n.*\n {2}held by 12D3ben\n/)
 })
@@ -96,7 +96,7 @@ test('a preview shows what would be copied where, and how many pins would lack c
     [
       'if this peer leaves: 2 pins with up to 3.0 KiB are copied',
       '  up to 3.0 KiB to 12D3cleo',
-      '  1 pin will have fewer copies than wanted: nobody is left to hold them',
+      '  1 pin will have fewer copies than wanted: too few machines would remain to store them',
       '  there may be more: 12D3ben did not answer',
     ].join('\n'),
   )

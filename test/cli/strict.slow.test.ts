@@ -55,7 +55,7 @@ test('a lock is not granted twice by forgetting the majority', async () => {
   assert.equal((await ok(a, 'name', 'get', 'lock', '--strict')).stale, true)
   const { cid } = await ok(a, 'add', import.meta.filename)
   await ok(a, 'pin', 'rm', cid)
-  assert.match((await a.run('doctor')).stdout, /lost their majority/)
+  assert.match((await a.run('doctor')).stdout, /strict operations and S3 writes fail, because too many/)
   await fails(a, 2, /prefix is missing/, 'name', 'policy', 'strict')
   await fails(a, 2, /may be lost/, 'recover')
   assert.deepEqual((await ok(a, 'recover', '--accept-loss')).lost.sort(), [b.peerId, c.peerId].sort())
@@ -120,7 +120,7 @@ test('beside an earlier release strict writes warn and policies wait for the upg
   let { version } = await ok(a, 'name', 'get', 'lock')
   const take = async (peer, rival) => {
     const info = await ok(peer, 'name', 'set', 'lock', 'taken', '--if-version', version)
-    await fails(rival, 1, /another version/, 'name', 'set', 'lock', 'late', '--if-version', version)
+    await fails(rival, 1, /has changed, and its version is now/, 'name', 'set', 'lock', 'late', '--if-version', version)
     version = info.version
     return info.olderMembers
   }

@@ -108,7 +108,7 @@ test('asking for more copies than the members can hold gives a note, and waiting
   assert.equal(waited.code, 4, waited.stderr)
   const offloaded = await anna.run('add', join(folder, 'large.bin'), '--offload')
   assert.equal(offloaded.code, 4)
-  assert.match(offloaded.stderr, /stays here/)
+  assert.match(offloaded.stderr, /stays on this machine/)
   assert.equal((await anna.run('gc')).code, 0)
   const [preview] = (await anna.run('status', '--preview', 'leave')).lines
   assert.deepEqual([preview?.change, preview?.peerId], ['leave', anna.peerId])

@@ -14,7 +14,7 @@ test('a command that only reads names a mistyped home and does not create it', a
   for (const [command, code] of Object.entries({ status: 0, config: 0, 'ls photos': 6, verify: 1 })) {
     const ran = await program.run(home, command.split(' '))
     assert.equal(ran.code, code, ran.stderr)
-    assert.ok(ran.stderr.includes(`no potluck home at ${home}`), command)
+    assert.ok(ran.stderr.includes(`no potluck home directory at ${home}`), command)
     assert.equal(existsSync(home), false, command)
   }
 })

@@ -125,7 +125,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
       const forgetting = () => forgotten('ben')
       return troubled({ exclusion: exclusionOf({ components: { members: { standing: 'forgotten', forgetting } } }) })
     },
-    /^members: this peer was forgotten by ben .*nobody keeps copies.*potluck join LINE/,
+    /^members: this peer was forgotten by ben .*no other machine keeps copies.*potluck join INVITE/,
   ],
   ['no peer runs', () => ills({ online: undefined }), /^running: no peer is running .*potluck start/],
 ]
@@ -152,7 +152,7 @@ test('a laptop that is off for a night passes while another machine has its cont
   const said = diagnose({ ...facts, online: { ...online, members } }).find(({ check }) => check === 'members')
   assert.match(
     `${said?.ok} ${said?.message}`,
-    /^true 1 of 2 other machines is away: cleo \(zone cellar\); .*potluck forget/,
+    /^true 1 of 2 other machines is offline: cleo \(zone 'cellar'\); .*potluck forget/,
   )
   const waiting = (...all: number[]) => ({
     pins: 2 * all.length,

@@ -42,11 +42,11 @@ test('the verdict names folders, and never calls content on one machine safe', (
   assert.match(said({ waiting: full, isOnlyPrivateShort: true }), /^ILL 2 private folders have fewer copies/)
   assert.equal(
     said({ folders: [...photos, ...foldersOf('awaited', 1, 'notes')] }),
-    'soon what is new in notes is on this machine alone until another one is back',
+    'soon new content in notes is on this machine alone until another machine is online',
   )
   assert.match(
     said({ waiting: full, folders: foldersOf('awaited', 1, 'notes') }),
-    /^ILL what is new in notes is on this machine alone, and 2 pins have fewer copies/,
+    /^ILL new content in notes is on this machine alone, and 2 pins have fewer copies/,
   )
   assert.match(said({ waiting: full, folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this/)
   assert.match(said({ folders: foldersOf('alone', 1, 'notes') }), /^ILL the folder notes is on this machine alone/)
@@ -74,7 +74,7 @@ test('copies that absent machines track are reported as uncounted, not as missin
     assert.equal(safetyOf({ ...well, folders, ...facts }).unknown, true)
   }
   assert.match(said({ folders, machines: 1 }), /^ILL the folder notes is on this machine alone/)
-  assert.match(said({ folders, waiting: { ...well.waiting, isPartial: true } }), /^ILL so many machines are away/)
+  assert.match(said({ folders, waiting: { ...well.waiting, isPartial: true } }), /^ILL so many machines are offline/)
 })
 
 test('a missing key is the verdict whatever else is pending, and names every folder', () => {
@@ -185,10 +185,10 @@ test('the verdict counts content that has one copy and is not open here', () => 
   const reasons = [1, 2].map((copies) => ({ why: `${copies} copies`, cause: 'members', copies, pins: 3 }))
   for (const machines of [1, 2]) {
     const facts = { machines, folders: foldersOf('alone', 1, 'a', 'b') }
-    assert.match(said(facts), /if its disk fails$/)
+    assert.match(said(facts), /if its disk failed$/)
     assert.match(
       said({ ...facts, waiting: { pins: 6, reasons, unreached: [] } }),
-      /if its disk fails; 3 other folders or pins have only one copy too$/,
+      /if its disk failed; 3 other folders or pins have only one copy too$/,
     )
   }
 })

@@ -94,7 +94,7 @@ test('a member probes the addresses, and its results count', async () => {
   const lan = 'http://192.168.1.7:8101/'
   const near = await machine({ open: [lan], remote: '/ip4/192.168.1.8/tcp/1' }).opening.base()
   assert.deepEqual([near.opens, near.url], ['home', 'http://192.168.1.7:8101'])
-  assert.match(String(near.note), /^attic has opened it/)
+  assert.match(String(near.note), /^attic has reached the link in a test/)
   const shut = await machine({ open: [], remote: '/ip4/192.168.1.8/tcp/1' }).opening.base()
   assert.equal(shut.opens, 'machine')
   assert.match(String(shut.note), /firewall/)
@@ -119,7 +119,7 @@ test('links.home offers private addresses only, the likeliest first', () => {
   )
   const places = placesOf({ ...given, own: ['127.0.0.1', '203.0.113.7'] })
   const tries = places.map((place) => ({ place, by: undefined, isOutside: false, opened: true }))
-  assert.match(verdictOf(places, tries, { isHomeOpen: true }).note, /does not answer at an address of a home network/)
+  assert.match(verdictOf(places, tries, { isHomeOpen: true }).note, /does not answer at a local network address/)
 })
 
 test('a probe request cannot make a member fetch other URLs', async () => {

@@ -143,7 +143,7 @@ test('a peer that cannot go online again reports that, and retries until it can'
   const { line } = await member.invite()
   isFailing = true
   await assert.rejects(peer.join(line), /the disk hangs/)
-  assert.throws(() => peer.identity(), { code: 'NO_PEER', message: /tries again: .*the disk hangs/ })
+  assert.throws(() => peer.identity(), { code: 'NO_PEER', message: /keeps trying to go online: .*the disk hangs/ })
   isFailing = false
   await until('it is online', async () => ((await peer.status()) as { running: boolean }).running)
   assert.equal((await Array.fromAsync(peer.members())).length, 1)

@@ -199,7 +199,7 @@ test('a copy that no other member can hold stays here, whatever the options', as
   const error = (await added.catch((error) => error)) as { code: string; message: string }
   assert.equal(error.code, 'COPIES_UNAVAILABLE', error.message)
   await peer.gc()
-  const [, cid = ''] = /^(bafk\w+) stays here/.exec(error.message) ?? []
+  const [, cid = ''] = /^(bafk\w+) stays on this machine/.exec(error.message) ?? []
   assert.deepEqual(Buffer.concat(await Array.fromAsync(peer.cat(cid))), Buffer.from(bytes))
   await assert.rejects(peer.add(Readable.from([bytes]), { pin: false, copies: 2 }), { code: 'REQUEST_INVALID' })
 })

@@ -82,7 +82,7 @@ test('two members that nobody can dial share a film, though the relay between th
     await until('nobody relays', async () => (await relaysOf(reader)).length === 0)
     const [first] = await Array.fromAsync(reader.doctor())
     assert.equal(first?.ok, false)
-    assert.match(first?.mend ?? '', /private cluster without one reachable machine.*hub/)
+    assert.match(first?.mend ?? '', /private cluster needs one reachable machine.*hub/)
   } finally {
     for (const peer of [holder, reader, ...relays]) await close(peer)
   }

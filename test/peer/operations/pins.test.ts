@@ -188,7 +188,7 @@ test('content that others cannot hold stays here, and the error names it', async
   const expected = { code: 'COPIES_UNAVAILABLE', message: new RegExp(`${cid} stays here: nobody has room`) }
   await assert.rejects(waitForCopies(pinning(), cid, { offload: true }, {}), expected)
   const tooMany = waitForCopies(pinning({ others: 2 }), cid, { offload: true, copies: 3 }, {})
-  await assert.rejects(tooMany, { code: 'COPIES_UNAVAILABLE', message: /3 others shall hold it, and there are 2$/ })
+  await assert.rejects(tooMany, { code: 'COPIES_UNAVAILABLE', message: /too few other machines can store it \(3 needed, 2 available\)$/ })
   assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 3 }])
 })
 
@@ -228,7 +228,7 @@ test('a pin that gets too few copies has a note with the reason', async () => {
   const why = "2 members have no room for it; raise 'capacity' on some machines"
   const places = [place('b'), place('c', 'full'), place('d', 'full')]
   fakePins.foreseen = { places, held: 1, why, state: 'waiting' }
-  const note = `1 of 3 copies are made, and no more for now: ${why}`
+  const note = `1 of 3 copies are made, and no more can be made for now: ${why}`
   assert.equal((await pinContent(pinning(), cid, {}, {})).note, note)
   fakePins.waits = [statusOf(cid, { places, why, state: 'waiting' })]
   assert.equal((await waitForCopies(pinning(), cid, { wait: 1 }, {}))?.note, note)

@@ -38,7 +38,7 @@ test('IPNS names resolve through other names, and keep the path that follows the
 })
 
 test('cycles fail, and the value of an IPNS record is never resolved as a cluster name', async () => {
-  await assert.rejects(resolved(`/ipns/${peers[3]}`), { code: 'REF_NOT_FOUND', message: /perhaps in a circle/ })
+  await assert.rejects(resolved(`/ipns/${peers[3]}`), { code: 'REF_NOT_FOUND', message: /perhaps in a loop/ })
   await assert.rejects(resolved(`/ipns/${eve}`), { code: 'REF_NOT_FOUND', message: /leads to 'secret'/ })
   await assert.rejects(resolved('broken'), { code: 'REF_NOT_FOUND', message: /holds text that is not a CID/ })
   await assert.rejects(resolveRef(`/ipns/${anna}`, undefined), { code: 'NO_PEER' })
@@ -53,7 +53,7 @@ test('a pin label resolves to its content, unless it is ambiguous', async () => 
   assert.equal(await resolved('secret', known), cid)
   await assert.rejects(resolved('film', known), {
     code: 'REQUEST_INVALID',
-    message: /any of 2: .*\(2026-05-03 10:00\)/,
+    message: /matches 2 pins; choose one by its CID:.*\(2026-05-03 10:00\)/,
   })
   await assert.rejects(resolved('no such thing', known), { code: 'REF_NOT_FOUND' })
 })

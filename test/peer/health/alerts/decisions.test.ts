@@ -33,7 +33,7 @@ test('each presence has its own limit, and a missing one is named', () => {
   const gone = (presence, watchedMs, settings) =>
     said({ settings, machines: [{ peer: 'old nas', presence, watchedMs }] }).join()
   assert.equal(gone('always', hourMs - 1), '')
-  assert.match(gone('always', hourMs), /^old nas should stay on.* 1 h;.*'potluck forget "old nas"'/)
+  assert.match(gone('always', hourMs), /^old nas should be always on.* 1 h;.*'potluck forget "old nas"'/)
   assert.equal(gone('sometimes', 13 * dayMs, { 'alerts.after': 1_000 }), '')
   assert.match(gone('sometimes', 14 * dayMs), /14 days/)
   assert.equal(gone(undefined, 11 * hourMs), '')

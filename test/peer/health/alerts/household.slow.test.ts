@@ -86,7 +86,7 @@ test('a laptop that is on for short times reports a dead NAS once, whatever its 
   await house.run(100 * secondMs)
   assert.deepEqual(laptop.events(), ['begin absent'])
   assert.equal(laptop.alerts[0].machine, nas.name)
-  assert.ok((await laptop.ills()).some(({ message }) => message.startsWith(`${nas.name} should stay on`)))
+  assert.ok((await laptop.ills()).some(({ message }) => message.startsWith(`${nas.name} should be always on`)))
 
   laptop.crash()
   await laptop.start()
@@ -121,7 +121,7 @@ test('neither an offline laptop nor the NAS reports a problem until the laptop h
   await house.skip(13 * dayMs)
   assert.ok(!(await nas.kinds()).includes('absent'))
   await house.skip(2 * dayMs)
-  assert.match(nas.alerts.find(({ kind }) => kind === 'absent').message, /gone for 15 days.*repair.sleep/)
+  assert.match(nas.alerts.find(({ kind }) => kind === 'absent').message, /offline for 15 days.*repair.sleep/)
   assert.deepEqual(laptop.events(), [])
 })
 
@@ -223,7 +223,7 @@ test('content that has one copy for a day is reported, and a private folder is n
   // One long skip would be a pause of the NAS, which does not count.
   for (let hour = 0; hour < 23; hour++) await house.skip(hourMs)
   assert.deepEqual([nas.events(), await nas.ills()], [[], []])
-  assert.match((await nas.status()).safety.message, /on one machine alone until another one wakes/)
+  assert.match((await nas.status()).safety.message, /on one machine alone until another machine is online/)
   for (let hour = 0; hour < 3; hour++) await house.skip(hourMs)
   assert.deepEqual(nas.events(), ['begin copies'])
   assert.equal((await nas.status()).problems[0].folder, poolFolder.name)

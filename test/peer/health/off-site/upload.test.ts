@@ -126,7 +126,7 @@ test('the size limit holds for uploads at the same time, and after a restart', a
       ['fits', 'x'.repeat(30)],
       ['over', 'x'],
     ]),
-    [413, 'received 1 file, but not the rest: this link takes 100 B in all, and the file does not fit\n'],
+    [413, 'received 1 file, but not the rest: this link accepts 100 B in total, and the file does not fit\n'],
   )
   assert.equal(Object.values(await filesIn('photos/small/one')).join('').length, 100)
 })

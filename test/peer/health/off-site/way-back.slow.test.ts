@@ -108,7 +108,7 @@ test('a drill notices block files that are gone, and so starts their repair', as
   const fresh = await cluster.start('fresh')
   await fresh.peer.kits.check(key)
   rmSync(friend.blockFiles().find((path) => statSync(path).size >= MiB))
-  await assert.rejects(fresh.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE', /do not have all of it/))
+  await assert.rejects(fresh.peer.kits.check(key), refusal('RECOVERY_INCOMPLETE', /do not have the whole folder/))
   await nas.start()
   await eventually('the copy is repaired', () => fresh.peer.kits.check(key).catch(() => false))
 })

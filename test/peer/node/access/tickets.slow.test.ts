@@ -99,7 +99,7 @@ test('expired, reused, ended, unknown and unreachable tickets are refused, and c
   await ben.peer.join(once)
   await assert.rejects(cleo.peer.join(once), refusal(/has been used/))
   const forged = encodeTicket({ ...decodeInvite(once), token: new Uint8Array(16) })
-  await assert.rejects(cleo.peer.join(forged), refusal(/does not know/))
+  await assert.rejects(cleo.peer.join(forged), refusal(/does not recognize the invite/))
   const later = context.mock.method(systemClock, 'nowMs', () => Date.now() + 61_000)
   await assert.rejects(cleo.peer.join(expiring), refusal(/expired/))
   later.mock.restore()
