@@ -70,11 +70,13 @@ ${lines.join('\n')}
 
 /** The manual page, in troff format. */
 export function manualPage(program: Command, { version, exits }: { version: string; exits: string }): string {
-  const leaves = entriesOf(program).filter(({ command }) => command.commands.length === 0)
+  const runnable = entriesOf(program).filter(
+    ({ command }) => command.commands.length === 0 || command.registeredArguments.length > 0,
+  )
   const options = (command: Command) =>
     command.options.map(({ flags, description }) => `.TP\n\\fB${roff(flags)}\\fR\n${roff(description)}`)
-  const commands = leaves.map(({ path, command }) => {
-    const usage = roff(command.usage().replace('[options] ', ''))
+  const commands = runnable.map(({ path, command }) => {
+    const usage = roff(command.usage().replace('[options] ', '').replace('[command] ', ''))
     return [`.SS potluck ${path} ${usage}`, `${roff(command.description())}.`, ...options(command)].join('\n')
   })
   return `.TH POTLUCK 1 "" "potluck ${version}"

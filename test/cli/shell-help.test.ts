@@ -30,3 +30,10 @@ test('every command is in the fish completion and the manual page, with special 
   assert.ok(page.includes("it's \\en odd\n\\&.SH HARM"))
   assert.match(page, /^\.SS potluck pin add /m)
 })
+
+test('the manual page has a command that takes both arguments and subcommands', () => {
+  const page = manualPage(program(), { version: '1', exits: '0 done' })
+  assert.match(page, /^\.SS potluck link [<[]ref[>\]]$/m)
+  assert.match(page, /^\.SS potluck link ls /m)
+  assert.doesNotMatch(page, /^\.SS potluck pin (?![a-z])/m)
+})
