@@ -67,9 +67,11 @@ export function define(parent: Command, doc: CommandDoc): void {
 /** Expands local paths. A folder may be given by its directory, which only this process can resolve. */
 function readArguments(command: Command): string[] {
   const isFolderCommand = command.parent?.name() === 'folder'
+  // In the other folder commands, `path` and `file` are paths within the folder.
+  const hasLocalPaths = !isFolderCommand || ['share', 'open', 'recover'].includes(command.name())
   return command.registeredArguments.flatMap((argument, index) => {
     const values = [command.processedArgs[index]].flat().filter((value): value is string => typeof value === 'string')
-    if (argument.name() === 'path' || (argument.name() === 'file' && !isFolderCommand)) return values.map(expandPath)
+    if (hasLocalPaths && ['path', 'file'].includes(argument.name())) return values.map(expandPath)
     if (argument.name() !== 'name' || !isFolderCommand) return values
     return values.map((value) => (/^(\.\/?|\.\.(\/.*)?)$/.test(value) ? resolve(value) : value))
   })

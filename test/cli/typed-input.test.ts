@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
 import { after, test } from 'node:test'
+import { Command } from 'commander'
+import { define } from '../../src/cli/define.ts'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
 
@@ -42,4 +45,22 @@ test('retention is set as people type it and reaches the other machine', async (
     (await (await post('diff', { sinceMs: 'yesterday' })).text()).includes('a.txt'),
   )
   assert.equal((await anna!.run('folder', 'versions', './photos/', `${path}/a.txt`)).lines[0]?.path, 'a.txt')
+})
+
+test('folder commands expand ~ in local paths, but not in paths within the folder', async () => {
+  const received = async (name: string) => {
+    const folder = new Command('folder').option('--home <dir>', '', program.directory)
+    const paths: string[] = []
+    define(folder, {
+      name,
+      args: '<path...>',
+      summary: '',
+      examples: [],
+      action: async (_, args) => void paths.push(...args),
+    })
+    await folder.parseAsync([name, '~/a'], { from: 'user' })
+    return paths
+  }
+  for (const name of ['mv', 'accept', 'revert']) assert.deepEqual(await received(name), ['~/a'], name)
+  for (const name of ['share', 'open', 'recover']) assert.deepEqual(await received(name), [`${homedir()}/a`], name)
 })
