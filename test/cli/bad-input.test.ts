@@ -30,7 +30,12 @@ const cases: [what: string, args: string[], code: number, sentence: RegExp][] = 
   ['a stay that is no time', ['pin', 'add', '--expires', 'soon', absent], 2, /'soon' is not a time/],
   ['copies that need a peer', ['add', '--copies', '2', '.'], 6, /no peer is running/],
   ['a wrong grace', ['start', '--repair-grace', '1y'], 2, /--repair-grace: 'repair.grace' must be a time such as 12h/],
-  ['a preview of one pin', ['status', absent, '--preview', 'leave'], 2, /covers all pins, and cannot be used with a REF/],
+  [
+    'a preview of one pin',
+    ['status', absent, '--preview', 'leave'],
+    2,
+    /covers all pins, and cannot be used with a REF/,
+  ],
   ['a preview without a peer', ['status', '--preview', 'leave'], 6, /no peer is running/],
   ['not a CID', ['get', 'bafyphotos'], 2, /'bafyphotos' is not a CID/],
   ['a name without a peer', ['get', 'photos'], 6, /names need a running peer/],
@@ -62,6 +67,21 @@ for (const [what, args, code, sentence] of cases)
     assert.equal(ran.stdout, '')
     assert.doesNotMatch(ran.stderr, /unexpected| {4}at /)
   })
+
+for (const command of ['share', 'restore', 'pause'])
+  test(`'potluck ${command}' points to its folder command`, async () => {
+    const { code, stdout, stderr } = await program.run(home, [command, 'photos'])
+    assert.deepEqual([code, stdout], [2, ''])
+    assert.ok(stderr.includes(`Did you mean 'potluck folder ${command}'?`), stderr)
+  })
+
+test('an oversized value on stdin is reported as too large, even if reading stops within a character', async () => {
+  for (const text of ['a'.repeat(65_537), '€'.repeat(50_000)]) {
+    const { code, stderr } = await program.run(home, ['name', 'set', 'motd', '-'], Buffer.from(text))
+    assert.match(stderr, /VALUE_TOO_LARGE.*at most 65536 bytes and this one has more/)
+    assert.equal(code, 2)
+  }
+})
 
 test('a port in use is named', async () => {
   const server = createServer().listen(0, '127.0.0.1')

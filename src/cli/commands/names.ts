@@ -3,6 +3,7 @@
 // also has `potluck recover`, which resumes strict operations after a majority is lost.
 
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
+import { RecordsError } from '../../content/records/errors.ts'
 import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { limits } from '../../core/limits.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -246,8 +247,7 @@ function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
   return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
 }
 
-// `-` reads stdin. Reading stops once the limit is exceeded, which is enough for the peer to refuse the value as too
-// large.
+// `-` reads stdin. Reading stops once the limit is exceeded, so the size of a refused value is unknown.
 async function givenValue(text: string): Promise<string> {
   if (text !== '-') return text
   const pieces: Uint8Array[] = []
@@ -255,7 +255,11 @@ async function givenValue(text: string): Promise<string> {
   for await (const piece of process.stdin) {
     pieces.push(piece)
     bytes += piece.byteLength
-    if (bytes > limits.recordValueBytesMax) break
+    if (bytes > limits.recordValueBytesMax)
+      throw new RecordsError(
+        'VALUE_TOO_LARGE',
+        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has more; 'potluck add -' stores larger content`,
+      )
   }
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces))
