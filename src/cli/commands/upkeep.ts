@@ -1,6 +1,6 @@
 // `potluck gc`, `verify` and `doctor`: free space, check the stored blocks, and diagnose the peer. Each problem is
 // reported in one sentence, with what to do about it.
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
 
@@ -19,7 +19,10 @@ export const registerUpkeep: Register = (parent) => {
     action: onReadingPeer('gc', async ({ peer, output, signal }) => {
       const collected = await peer.gc({ signal, onProgress: output.progress })
       const { blocks, bytes, kept, incomplete } = collected
-      await output.result(collected, `freed ${formatSize(bytes)} in ${blocks} blocks; ${kept} blocks kept`)
+      await output.result(
+        collected,
+        `freed ${formatSize(bytes)} in ${counted(blocks, 'block')}; ${counted(kept, 'block')} kept`,
+      )
       for (const cid of incomplete)
         output.say(`pinned ${cid} has missing blocks: 'potluck pin add ${cid}' fetches them`)
     }),
@@ -33,9 +36,13 @@ export const registerUpkeep: Register = (parent) => {
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified
-      await output.result(verified, `${blocks} blocks, ${formatSize(bytes)}: ${problems.length} problems`)
+      await output.result(
+        verified,
+        `${counted(blocks, 'block')}, ${formatSize(bytes)}: ${counted(problems.length, 'problem')}`,
+      )
       for (const { cid, problem } of problems) output.say(`${cid}: ${problem}`)
-      if (problems.length > 0) throw new NodeError('VERIFY_FAILED', `${problems.length} blocks are damaged or missing`)
+      if (problems.length > 0)
+        throw new NodeError('VERIFY_FAILED', `${counted(problems.length, 'block is', 'blocks are')} damaged or missing`)
     }),
   })
   define(parent, {
