@@ -80,6 +80,14 @@ test('a name that is given while adding works as a REF in every command', async 
   assert.match(next.stderr, new RegExp(`team/licence previously pointed to ${cid}, which is still stored`))
 })
 
+test('the advice to remove a name quotes it for the shell', async () => {
+  const added = await program.run(anna().home, ['add', '-', '--name', 'my notes'], Buffer.from('notes'))
+  assert.equal(added.code, 0, added.stderr)
+  const { stderr } = await anna().run('pin', 'rm', String(added.lines[0]?.cid))
+  assert.match(JSON.parse(stderr).error.message, /'potluck name rm "my notes"'/)
+  assert.equal((await anna().run('name', 'rm', 'my notes')).code, 0)
+})
+
 test('compare-and-set writes only if the version is unchanged', async () => {
   const first = await anna().run('name', 'set', 'motd', 'one', '--if-version', 'none')
   const version = String(first.lines[0]?.version)
@@ -94,7 +102,7 @@ test('a minority refuses strict operations and accepts others; conflicts are sho
   await Promise.all([ben().end('SIGKILL'), cleo().end('SIGKILL')])
   const strict = await anna().run('name', 'set', 'door', 'red', '--strict')
   assert.equal(strict.code, 4)
-  assert.match(strict.stderr, /wants 2 of 3 owners and 1 answered/)
+  assert.match(strict.stderr, /needs 2 of 3 owners and 1 answered/)
   assert.equal((await anna().run('name', 'get', 'door')).code, 3, 'what was refused is not there')
   const own = await anna().run('name', 'set', 'door', 'green')
   assert.deepEqual([own.code, own.lines[0]?.acks, own.lines[0]?.wanted], [0, 1, 3])
@@ -183,7 +191,7 @@ test('a forgotten machine reports that it was forgotten, and rejoins as a new me
   await until('it is told', async () => (await ben().run('name', 'get', 'door')).code === 7)
   for (const args of [['members'], ['leave'], ['name', 'set', 'door', 'red'], ['cat', 'team/handbook']]) {
     const { code, stderr } = await ben().run(...args)
-    assert.deepEqual([code, /was forgotten by .*'potluck join INVITE'/.test(stderr)], [7, true], stderr)
+    assert.deepEqual([code, /was forgotten by .*'potluck join LINE'/.test(stderr)], [7, true], stderr)
   }
   const shutOut = await anna().run('rotate', '--exclude', old)
   assert.equal(shutOut.code, 0, shutOut.stderr)
