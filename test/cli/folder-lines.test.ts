@@ -14,7 +14,7 @@ test('status prints proven copies and names lost files', () => {
   const replication = { state: 'unavailable', wanted: 3, copies: 0, copiesWithAway: 1, holders: [], groups: 2, lost }
   assert.deepEqual(copyLines({ replication }), [
     '  copies: 0 of 3 proven, 1 more on machines that are offline; unavailable',
-    '  unreadable: 3 files and 1 earlier version; 1 absent machine may still have them',
+    '  unreadable: 3 files and 1 earlier version; 1 offline machine may still have them',
     '  unavailable: a',
     '  unavailable: b',
     '  unavailable: and 1 more',

@@ -218,7 +218,10 @@ test('a path that cannot be shared is refused with a reason', async () => {
     [home, /is in potluck's home directory/],
   ] as const) {
     assert.match((await anna.run('folder', 'share', path, '--name', 'twice')).stderr, why)
-    assert.match((await anna.run('folder', 'open', 'again', path)).stderr, /already|inside another|potluck's home directory/)
+    assert.match(
+      (await anna.run('folder', 'open', 'again', path)).stderr,
+      /already|inside another|potluck's home directory/,
+    )
   }
   for (const [path, why] of [
     [program.path('nowhere'), /there is no such file/],

@@ -103,7 +103,7 @@ test('a preview shows what would be copied where, and how many pins would lack c
   const none = { ...preview, pins: 0, bytes: 0, short: 0, byPeer: {}, unreached: [] }
   assert.equal(
     previewText({ ...none, change: 'zone', zone: 'attic' }),
-    'if this peer moves to zone attic: nothing is copied',
+    "if this peer moves to zone 'attic': nothing is copied",
   )
 })
 

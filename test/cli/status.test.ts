@@ -22,7 +22,7 @@ const online: Status = {
 test('the status of a healthy member has five lines, with the verdict first', () => {
   assert.deepEqual(shortText(online).split('\n'), [
     'safe: every folder and pin has its copies',
-    '2 of 3 machines are here; nas is away',
+    '2 of 3 machines are online; nas is offline',
     'laptop keeps 2.0 KiB for others, of the 1 MiB that it offers',
     'others reach this machine directly',
     "more: 'potluck doctor', 'potluck status --verbose'",

@@ -103,7 +103,10 @@ test('a damaged lock is recovered', () =>
 test('a lock from another host counts as held', () =>
   withHome(async (home) => {
     await writeFile(home.at('lock'), JSON.stringify({ pid: 1, host: 'elsewhere', started: '', doing: 'start' }))
-    const said = { code: 'ALREADY_RUNNING', message: /elsewhere; if that process is no longer running, remove .*\/lock/ }
+    const said = {
+      code: 'ALREADY_RUNNING',
+      message: /elsewhere; if that process is no longer running, remove .*\/lock/,
+    }
     await assert.rejects(take(home, 'start'), said)
   }))
 

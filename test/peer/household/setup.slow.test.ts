@@ -57,7 +57,7 @@ test('without a terminal nothing is asked, and only flags make folders private',
     await said('desk', `invite ${flags}`, 2)
   assert.match(
     await said('desk', 'invite --friend cabin'),
-    /^potluck2-.*"restic" stops working.*IP address.*photos stays plain/s,
+    /^potluck2-.*"restic" stops working.*IP address.*photos stays unencrypted/s,
   )
   assert.match(await said('desk', '--json config rendezvous'), /"off"/)
   const [ticket] = (await said('desk', 'invite --friend cabin --convert')).split('\n')
@@ -158,14 +158,14 @@ test("advice to a forgotten friend names neither an admin's invite nor the frien
   await run(`setup --no-service --invite ${(await desk.peer.invite({ friend: 'cabin' })).line}`)
   const start = () => shell.leaveRunning('friend', 'potluck --home .potluck-friend start', /is ready/)
   const stop = await start()
-  await eventually('all have met', async () => /3 (of 3 )?machines are here/.test(await status()))
+  await eventually('all have met', async () => /3 (of 3 )?machines are online/.test(await status()))
   const { peerId } = JSON.parse(await run('--json --home .potluck-friend status'))
   await Promise.all([stop(), laptop.stop()])
   await eventually('it is missed', async () => (await memberAt(desk, peerId)).liveness !== 'alive')
   await desk.peer.forget(peerId)
   await cluster.start('stranger', { listen })
   await start()
-  await eventually('it is told', async () => /forgotten.*-friend join INVITE/s.test(await status()))
+  await eventually('it is told', async () => /forgotten.*-friend join LINE/s.test(await status()))
   assert.doesNotMatch(await status(), /'potluck (invite'|join)/)
 })
 

@@ -69,7 +69,7 @@ async function setUp(world) {
   await nas.user('potluck setup', [
     ['Paste an invite', world.invite],
     ['Name of', ''],
-    ['stay on', 'yes'],
+    ['always on', 'yes'],
     ['folder to share', ''],
     ['data disk', '/mnt/dta'],
     ['not a directory', '/mnt/data'],
@@ -129,12 +129,15 @@ async function restoreAfterAFire({ town, laptop, nas, program, kit, sums: before
   const fresh = await town.machine('new', 1)
   await fresh.install(program)
   await fresh.boot()
-  assert.match(await fresh.user('sudo potluck service install'), /home \/home\/owner\/\.potluck, and runs as owner/)
+  assert.match(
+    await fresh.user('sudo potluck service install'),
+    /home directory \/home\/owner\/\.potluck, and runs as owner/,
+  )
   await fresh.status()
   await fresh.user(`potluck setup && potluck kit restore ${kit} .`)
   assert.equal(await fresh.user(sums), before)
   const declined = await fresh.user('! potluck --home apart setup && test ! -e apart', [['a separate peer', '']])
-  assert.match(declined, /runs potluck already, as a system service with the home \/home\/owner/)
+  assert.match(declined, /runs potluck already, as a system service with the home directory \/home\/owner/)
   assert.match(await fresh.user('! potluck service restart'), /sudo/)
   assert.match(await fresh.user('sudo potluck service restart && ! sudo potluck config name other'), /without sudo/)
   assert.equal(await fresh.root('find /home/owner -user root -o -name "*.service"; find /root -name .potluck'), '')

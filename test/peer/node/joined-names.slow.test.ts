@@ -13,7 +13,8 @@ test('a machine can be named right after it has joined, before it has published 
     revoke: (name) => other.peer.folders.revoke('diary', name),
     risk: (name) => other.peer.overview.risk(name),
     preview: (name) => other.peer.status({ preview: `forget=${name}` }),
-    forget: (name) => other.peer.forget(name).catch((error) => ({ peerId: /(\w+) is online/.exec(error.message)?.[1] })),
+    forget: (name) =>
+      other.peer.forget(name).catch((error) => ({ peerId: /(\w+) is online/.exec(error.message)?.[1] })),
     role: (name) => other.peer.role(name, 'admin'),
     rotate: async (name, id) => {
       await other.peer.rotate({ exclude: [name] })

@@ -185,10 +185,13 @@ test('a copy is released only after the others prove theirs, and the progress na
 
 test('content that others cannot hold stays here, and the error names it', async () => {
   fakePins.waits = [new PinsError('COPIES_UNAVAILABLE', 'nobody has room')]
-  const expected = { code: 'COPIES_UNAVAILABLE', message: new RegExp(`${cid} stays here: nobody has room`) }
+  const expected = { code: 'COPIES_UNAVAILABLE', message: new RegExp(`${cid} stays on this machine: nobody has room`) }
   await assert.rejects(waitForCopies(pinning(), cid, { offload: true }, {}), expected)
   const tooMany = waitForCopies(pinning({ others: 2 }), cid, { offload: true, copies: 3 }, {})
-  await assert.rejects(tooMany, { code: 'COPIES_UNAVAILABLE', message: /too few other machines can store it \(3 needed, 2 available\)$/ })
+  await assert.rejects(tooMany, {
+    code: 'COPIES_UNAVAILABLE',
+    message: /too few other machines can store it \(3 needed, 2 available\)$/,
+  })
   assert.deepEqual(fakePins.asked, [{ what: 'wait', count: 3 }])
 })
 

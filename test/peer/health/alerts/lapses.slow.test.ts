@@ -29,7 +29,10 @@ test('the end of the only off-site copy is reported, across a restart, until it 
   const drillFails = () => assert.rejects(nas.peer.kits.check(key), { code: 'RECOVERY_INCOMPLETE' })
 
   await friend.peer.config('capacity', '0')
-  assert.match((await problem(nas, 'copies', /off-site copy.*friend.*no longer offers storage space/)).mend, /config capacity/)
+  assert.match(
+    (await problem(nas, 'copies', /off-site copy.*friend.*no longer offers storage space/)).mend,
+    /config capacity/,
+  )
   assert.equal((await nas.peer.status()).safety.ok, false)
   assert.partialDeepStrictEqual((await nas.peer.wait()).findings, [{ cause: 'offSiteEnded' }])
   const [burnt] = (await nas.peer.overview.risk('home')).findings

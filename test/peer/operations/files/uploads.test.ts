@@ -65,7 +65,10 @@ test('duplicates are detected by content, and a claimed CID gives no access to o
   const finish = async (size) => (await folders.uploadFinish('photos', [{ file, cid, size }])).results[0].failed?.code
   for (const name of ['photos', 'other']) assert.equal((await folders.uploadCheck(name, 'b/x', cid, 6)).offset, 0)
   assert.deepEqual([await finish(6), await finish(0)], ['UPLOAD_UNKNOWN', 'MISMATCH'])
-  await assert.rejects(folders.uploadWrite('photos', file, cid, 6, 0, streamOf('too long')), /longer than its declared size/)
+  await assert.rejects(
+    folders.uploadWrite('photos', file, cid, 6, 0, streamOf('too long')),
+    /longer than its declared size/,
+  )
   await folders.uploadWrite('photos', file, cid, 6, 0, streamOf('forged'))
   assert.equal((await folders.uploadCheck('other', 'b/x', cid, 6)).offset, 0)
   assert.deepEqual([await finish(6), await finish(6)], ['MISMATCH', 'UPLOAD_UNKNOWN'])
