@@ -1,5 +1,6 @@
 // The causes of findings, the most urgent first, and the details that each has. A new cause needs an entry in `causes`,
 // detection in list.ts, texts in sentences.ts and remedies.ts, and its meaning for `wait` and `risk` in views.ts.
+// The page's words for it are in src/interfaces/page/headlines.js.
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { MountInfo } from '../../../api/mounts.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'

@@ -78,6 +78,13 @@ test("the friend's copy stays, counts once its zone is named, and what is not th
     }
     const report = await nas.peer.overview.risk('home')
     assert.equal(findings(report)[0], 'loss files films')
+    assert.deepEqual(
+      report.folders.toSorted((a, b) => a.name.localeCompare(b.name)),
+      [
+        { name: 'diary', private: true, holders: ['friend'], complete: true },
+        { name: 'films', private: false, holders: [], complete: false },
+      ],
+    )
     assert.deepEqual(report.findings[0].obstacles, [{ reason: 'plain', peerId: friend.id, machine: 'friend' }])
     await nas.peer.config('offsite.except', 'other, films')
     await says(nas, /both folders are safe/)

@@ -20,7 +20,7 @@ test('a visitor sends files to a link that the page has made', { skip: noBrowser
   await visitor.getByLabel('Files').setInputFiles([file('<b>#1?.jpg', 6), file('large.jpg', 6)])
   await visitor.getByRole('button', { name: 'Send' }).click()
   await visitor.getByText('<b>#1?.jpg: received').waitFor()
-  await visitor.getByText('large.jpg: not sent, this link takes 10 B in all').waitFor()
+  await visitor.getByText('large.jpg: not sent, this link accepts 10 B in total').waitFor()
   assert.deepEqual(await findingsOf(visitor), [])
   const files = await Array.fromAsync(viewer.peer.folders.files('party'), ({ name }) => name)
   assert.deepEqual(files, ['<b>#1?.jpg'])
