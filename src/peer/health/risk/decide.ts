@@ -1,6 +1,6 @@
 // Builds the risk report's findings about records and rights, and derives the verdict from all findings. Pure.
 // exposure.ts evaluates content, and defines exposure: whether an item survives a loss.
-import type { Obstacle, RiskFinding, RiskReport } from '../../../api/risk.ts'
+import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import type { RecordCopy } from '../../../content/records/types.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { distinct, type Exposure, type Level, levels, proven, type Scenario } from './exposure.ts'
@@ -20,8 +20,17 @@ export function untracked({ level, obstacles }: Exposure): Exposure {
   return level === levels.proven ? proven : { level: levels.unknown, obstacles }
 }
 
-/** Whether a finding about records is redundant: `content` already reports a loss, or names all of its machines. */
-export function repeats({ obstacles }: RiskFinding, content: readonly RiskFinding[]): boolean {
+/**
+ * Whether a finding about records is redundant: `content` already reports a loss, or names all of the finding's machines.
+ * It is not redundant if a plain folder would otherwise seem safe, since the records may be that folder's.
+ */
+export function repeats(
+  { obstacles }: RiskFinding,
+  content: readonly RiskFinding[],
+  folders: readonly RiskFolder[],
+): boolean {
+  const reported = new Set(content.map(({ folder }) => folder))
+  if (folders.some((folder) => folder.complete && !folder.private && !reported.has(folder.name))) return false
   const named = new Set(content.flatMap((one) => one.obstacles.map(({ peerId }) => peerId)))
   const isNamed = obstacles.length > 0 && obstacles.every(({ peerId }) => named.has(peerId))
   return isNamed || content.some(({ severity }) => severity === 'loss')

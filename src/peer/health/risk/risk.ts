@@ -109,7 +109,7 @@ export async function riskReport(
   const content = withListed(detailed, listed, { isSelfLost: targets.has(self), targets, isOwnPart })
   const { verdict, findings } = conclude([
     ...content,
-    ...records.findings.filter((finding) => !repeats(finding, content)),
+    ...records.findings.filter((finding) => !repeats(finding, content, folders.sources)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
     ...(await remoteRisk(online, { remote, zone, signal })),
     ...adminRisk(components, check),

@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import fc from 'fast-check'
-import { conclude, exposureOfRecord, findingOf, RiskTally, untracked } from '../../../../src/peer/health/risk/decide.ts'
+import {
+  conclude,
+  exposureOfRecord,
+  findingOf,
+  RiskTally,
+  repeats,
+  untracked,
+} from '../../../../src/peer/health/risk/decide.ts'
 import { exposureOfCopies, levelOfWrite, levels, worstOf } from '../../../../src/peer/health/risk/exposure.ts'
 import { riskLimits } from '../../../../src/peer/health/risk/limits.ts'
 
@@ -100,4 +107,11 @@ test('findings count everything, name a limited number, and the worst gives the 
     }
   })
   fc.assert(holds, { ...seeded, numRuns: 200 })
+})
+
+test('the loss of one folder does not hide that the records of another are in doubt', () => {
+  const [records, lost] = [findingOf('records', 'unknown'), findingOf('files', 'loss', { folder: 'notes' })]
+  const folder = (name: string) => ({ name, private: false, holders: ['nas'], complete: true })
+  assert.equal(repeats(records, [lost], [folder('notes')]), true)
+  assert.equal(repeats(records, [lost], [folder('notes'), folder('photos')]), false)
 })
