@@ -23,7 +23,7 @@ export interface Passing {
 export interface Using extends Abortable {
   /** False if the caller writes the bytes to a file, so the store need not keep them too. */
   isKept?: boolean | undefined
-  /** Does not wait for a block that all suppliers lack, or have sent wrong: `use` throws NO_PROVIDERS, and `bringAll` leaves it out. */
+  /** Does not wait for a block that all suppliers lack, or have sent wrong: `use` throws NO_PROVIDERS, and `fetchAll` leaves it out. */
   skipsLacking?: boolean | undefined
 }
 
@@ -37,7 +37,7 @@ export interface BlockReader {
    */
   use?(cid: CID, work: (block: Block) => Promise<void>, options?: Using): Promise<void>
   /** Fetches many DAGs together, and fails if any is unavailable. Absent on readers that do not fetch. */
-  bringAll?(roots: readonly CID[], options?: DagOptions): Promise<void>
+  fetchAll?(roots: readonly CID[], options?: DagOptions): Promise<void>
 }
 
 /** A block whose bytes stay in a user's own file. */
@@ -383,7 +383,7 @@ export interface FetchSession extends BlockReader, AsyncDisposable {
    * verified, and fetched again if corrupt or missing.
    */
   fetchDag(root: CID, options?: DagOptions): Promise<void>
-  bringAll(roots: readonly CID[], options?: DagOptions): Promise<void>
+  fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void>
   report(): FetchReport
 }
 

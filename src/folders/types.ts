@@ -111,9 +111,9 @@ export interface FolderState {
   /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
-  bring(cid: CID, options?: Abortable): Promise<void>
+  fetchDag(cid: CID, options?: Abortable): Promise<void>
   /** Fetches several contents in one batch, which fails if any is unavailable. */
-  bringAll(cids: readonly CID[], options?: DagOptions): Promise<void>
+  fetchAll(cids: readonly CID[], options?: DagOptions): Promise<void>
   /** True if the required number of other machines have proven complete copies of this state or a later one. */
   isSafe(root: string): Promise<boolean>
   /** Calls back after every change of `root`; the returned function stops that. */

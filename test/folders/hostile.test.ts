@@ -116,11 +116,11 @@ test('each block of a map is fetched once, however often it is linked', async ()
     if (++fetched > 1_000) throw new Error('it goes on and on')
     return await store.get(cid)
   }
-  const bringAll = async (roots: readonly CID[], { linksOf }: DagOptions = {}) => {
+  const fetchAll = async (roots: readonly CID[], { linksOf }: DagOptions = {}) => {
     const waiting = [...roots]
     for (const cid of waiting) waiting.push(...linksOf!(await get(cid)))
   }
-  await fetchMap({ reader: { bringAll }, store: { has: () => false }, nodes: state.nodes }, twice)
+  await fetchMap({ reader: { fetchAll }, store: { has: () => false }, nodes: state.nodes }, twice)
   assert.equal(fetched, 41)
 })
 

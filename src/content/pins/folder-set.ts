@@ -193,7 +193,7 @@ export interface ReplicatedFolder {
     onChange(listener: () => void): void
     adapt(options: Abortable): Promise<void>
     between<T>(work: () => Promise<T>): Promise<T>
-    bringAll(blocks: readonly CID[], options: DagOptions): Promise<void>
+    fetchAll(blocks: readonly CID[], options: DagOptions): Promise<void>
     join(root: CID, options: Abortable): Promise<void>
   }
   refresh(signal: AbortSignal): Promise<void>

@@ -125,7 +125,7 @@ export class KeptCopies extends WakeableWorker {
       using lease = store.lease(`repair ${root}`)
       await using session = fetcher.session(root, lease, { background: true, signal })
       const live = isGroupKey(copy.key) ? (await readManifest(session, root, { signal })).live : undefined
-      await session.bringAll(live?.flatMap(({ cid }) => (store.has(cid) ? [] : cid)) ?? [root], { signal })
+      await session.fetchAll(live?.flatMap(({ cid }) => (store.has(cid) ? [] : cid)) ?? [root], { signal })
       return true
     } catch (error) {
       signal.throwIfAborted()

@@ -10,7 +10,7 @@ import { referenceChanged } from './errors.ts'
 import type { StoreReferences } from './references.ts'
 
 interface ReadableDeps {
-  store: Required<Omit<BlockStore, 'use' | 'bringAll' | 'canDerive'>>
+  store: Required<Omit<BlockStore, 'use' | 'fetchAll' | 'canDerive'>>
   catalog: Catalog
   references: StoreReferences
   memory: BlockMemory

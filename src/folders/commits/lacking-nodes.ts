@@ -17,7 +17,7 @@ export async function lackingNodes(
   const fetch = async (nodes: CID[]): Promise<void> => {
     const { absent } = await replication.set.probe(nodes, { signal })
     lacking.push(...absent)
-    if (lacking.length === 0) await state.bringAll(nodes, { linksOf: () => [], signal })
+    if (lacking.length === 0) await state.fetchAll(nodes, { linksOf: () => [], signal })
   }
   const mapLinksOf = (block: Block): CID[] => linksOf(block).filter(({ code }) => code === codecs.dagCbor)
   const deps = { clock, random, readable: store, linksOf: currentLinksOf(root, mapLinksOf) }

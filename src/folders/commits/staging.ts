@@ -142,7 +142,7 @@ export class Staging extends WakeableWorker implements Disposable {
         if (await this.#take(asked, lease, { signal })) return undefined
         const hints = [{ peer: from, addresses: membership.member(from)?.addresses ?? [] }]
         await using session = fetcher.session(manifests[0]!, lease, { hints, signal })
-        await session.bringAll(manifests, { copiesReferences: true, signal })
+        await session.fetchAll(manifests, { copiesReferences: true, signal })
       }
       await this.keep(asked, writer)
       return undefined

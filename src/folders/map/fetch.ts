@@ -19,7 +19,7 @@ interface Place {
 }
 
 interface FetchMapDeps {
-  reader: Required<Pick<BlockReader, 'bringAll'>>
+  reader: Required<Pick<BlockReader, 'fetchAll'>>
   store: Pick<BlockStore, 'has'>
   nodes: Pick<Nodes, 'decodeAndCache'>
 }
@@ -37,8 +37,7 @@ export async function fetchMap(
   let failure: unknown
   const toFetch = (places: Place[]) => {
     const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
-    if (awaited.size + missing.length > limits.walkItemsMax)
-      throw invalid('too many directories at one level')
+    if (awaited.size + missing.length > limits.walkItemsMax) throw invalid('too many directories at one level')
     for (const { cid, at } of missing) awaited.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }
@@ -54,7 +53,7 @@ export async function fetchMap(
       return []
     }
   }
-  await reader.bringAll(toFetch(top ? [{ cid: top.names, at: '' }] : []), { signal, linksOf })
+  await reader.fetchAll(toFetch(top ? [{ cid: top.names, at: '' }] : []), { signal, linksOf })
   if (failure) throw failure
 }
 

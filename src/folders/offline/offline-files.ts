@@ -195,7 +195,7 @@ export class OfflineFiles implements FolderDisk {
         using _claim = await room?.claim(lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
         const [cids, { patienceMs }] = [lacking.map(({ cid }) => cid), offlineLimits]
         await using session = fetcher.session(lacking[0].cid, lease, { hints: sources(), patienceMs, signal })
-        await session.bringAll(cids, { signal, copiesReferences: true })
+        await session.fetchAll(cids, { signal, copiesReferences: true })
       } catch (error) {
         this.#fetchError = error
       }

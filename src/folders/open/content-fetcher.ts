@@ -53,8 +53,8 @@ export class ContentFetcher implements BlockReader {
   }
 
   /** Fetches all blocks of the content into the store. Throws what fetching throws. */
-  async bring(cid: CID, options: Abortable = {}): Promise<void> {
-    await this.bringAll([cid], options)
+  async fetchDag(cid: CID, options: Abortable = {}): Promise<void> {
+    await this.fetchAll([cid], options)
   }
 
   /** True if some blocks may need fetching. False only for a raw block that is stored as a copy, not as a reference. */
@@ -64,18 +64,18 @@ export class ContentFetcher implements BlockReader {
   }
 
   /** Fetches several contents in one batch, which fails if any is unavailable. */
-  async bringAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
+  async fetchAll(all: readonly CID[], options: DagOptions = {}): Promise<void> {
     const cids = all.filter((cid) => this.mayLack(cid))
     if (cids.length > 0)
       await this.#use(cids[0]!, (session) =>
-        session.bringAll(cids, { ...options, copiesReferences: options.isKept !== false }),
+        session.fetchAll(cids, { ...options, copiesReferences: options.isKept !== false }),
       )
   }
 
-  /** Like `bringAll`, but tries every content before it throws the first error. */
-  async bringMost(cids: readonly CID[], { signal }: Abortable = {}): Promise<void> {
+  /** Like `fetchAll`, but tries every content before it throws the first error. */
+  async fetchAvailable(cids: readonly CID[], { signal }: Abortable = {}): Promise<void> {
     try {
-      return await this.bringAll(cids, { signal })
+      return await this.fetchAll(cids, { signal })
     } catch {
       signal?.throwIfAborted()
     }
@@ -83,7 +83,7 @@ export class ContentFetcher implements BlockReader {
     let failure: unknown
     for (const cid of cids)
       await lanes.start(async () => {
-        await this.bring(cid, { signal: lanes.signal }).catch((error: unknown) => {
+        await this.fetchDag(cid, { signal: lanes.signal }).catch((error: unknown) => {
           lanes.signal.throwIfAborted()
           failure ??= error
         })

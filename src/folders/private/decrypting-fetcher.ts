@@ -122,10 +122,10 @@ class DecryptingSession implements FetchSession {
   }
 
   fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
-    return this.bringAll([root], options)
+    return this.fetchAll([root], options)
   }
 
-  async bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+  async fetchAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
     const failed = new AbortController()
     const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
     const fail = (error: unknown): void => void (options.skipsLacking || failed.abort(error))

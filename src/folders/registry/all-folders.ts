@@ -82,7 +82,7 @@ export class AllFolders implements AsyncDisposable {
   readonly configure: Folders['configure'] = (name, changes, options = {}) =>
     this.#on(name, options, 'configure', [changes, options])
   readonly relocate: Folders['relocate'] = (name, ...rest) => this.#on(name, {}, 'relocate', rest)
-  readonly picture: Folders['picture'] = (name, options = {}) => this.#on(name, options, 'picture', [options])
+  readonly unixfsRoot: Folders['unixfsRoot'] = (name, options = {}) => this.#on(name, options, 'unixfsRoot', [options])
   readonly top: Folders['top'] = (name, options = {}) => this.#on(name, options, 'top', [options])
   readonly close: Folders['close'] = (name, options) => this.#on(name, {}, 'close', [options])
 
@@ -217,7 +217,7 @@ export class AllFolders implements AsyncDisposable {
     await this.plain[Symbol.asyncDispose]()
   }
 
-  async #on<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'picture' | 'top' | 'close'>(
+  async #on<K extends 'read' | 'requireNotClosed' | 'configure' | 'relocate' | 'unixfsRoot' | 'top' | 'close'>(
     typed: string,
     options: Abortable,
     method: K,

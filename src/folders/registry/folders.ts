@@ -183,7 +183,7 @@ export class Folders implements AsyncDisposable {
   }
 
   /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
-  async picture(name: string, options: Abortable = {}): Promise<CID | undefined> {
+  async unixfsRoot(name: string, options: Abortable = {}): Promise<CID | undefined> {
     const open = this.get(name)
     if (open && open.options.path === undefined && !open.state.cid) {
       await open.catchUp(options.signal ?? new AbortController().signal)
@@ -193,7 +193,7 @@ export class Folders implements AsyncDisposable {
     return (await this.top(name, options))?.picture
   }
 
-  /** Like `picture`, but returns the top directory of the map. */
+  /** Like `unixfsRoot`, but returns the top directory of the map. */
   async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
     const { clock, records } = this.#deps
     const open = this.get(name)

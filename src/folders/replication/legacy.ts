@@ -58,8 +58,8 @@ export async function completeState(
   const [seen, breaks] = [new Seen(), new Breaks(clock)]
   let missing: CID[] = []
   let failure: unknown
-  const bringAll = async (): Promise<void> => {
-    await state.bringMost(missing, { signal }).catch((error: unknown) => {
+  const fetchAll = async (): Promise<void> => {
+    await state.fetchAvailable(missing, { signal }).catch((error: unknown) => {
       signal?.throwIfAborted()
       failure ??= error
     })
@@ -68,9 +68,9 @@ export async function completeState(
   for await (const content of contentsSince(state.nodes, before, present)) {
     await breaks.due({ signal })
     if (seen.add(content)) missing.push(content)
-    if (missing.length >= folderLimits.fetchedTogether) await bringAll()
+    if (missing.length >= folderLimits.fetchedTogether) await fetchAll()
   }
-  await bringAll()
+  await fetchAll()
   if (failure) throw failure
   // Mark the state as whole only if it is still current: a later state may have released some of its blocks.
   await state.between(async () => (state.cid === cid ? await roots.keepWhole(cid) : undefined))

@@ -113,7 +113,7 @@ export class FolderReplication implements AsyncDisposable {
     const cids = lacking.map(({ cid }) => cid)
     const absent = new Set((await this.set.probe(cids, { signal })).absent)
     using _room = await headroom?.roomOf(options.id).claim(lacking.reduce((sum, one) => sum + one.sizeBytes, 0))
-    await state.bringAll(
+    await state.fetchAll(
       cids.filter((cid) => !absent.has(cid)),
       { linksOf: () => [], signal },
     )

@@ -26,7 +26,7 @@ export class MassReports {
   readonly #snapshots: FolderSnapshots
   readonly #turns = new Turns()
   /** By ID of the snapshot: the last measurement, the content that it was made against, and when the next one is allowed. */
-  readonly #measured = new Map<string, { loss: Measured; picture: string; nextMs: number }>()
+  readonly #measured = new Map<string, { loss: Measured; unixfsRoot: string; nextMs: number }>()
   /** Caches the pairs of snapshots in which the later one lacks files of the earlier. */
   readonly #distinct = new Set<string>()
   /** Called with the state in which a mass change was found to be undone. */
@@ -129,9 +129,9 @@ export class MassReports {
   ): Promise<Measured> {
     const { clock } = this.#deps
     const { nodes, state } = this.#folder.state
-    const [last, picture] = [this.#measured.get(ids[0]!), `${state.top?.picture}`]
+    const [last, unixfsRoot] = [this.#measured.get(ids[0]!), `${state.top?.picture}`]
     const isRestored = snapshot.top.picture.equals(state.top?.picture)
-    if (last && (last.picture === picture || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
+    if (last && (last.unixfsRoot === unixfsRoot || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
       return last.loss
     // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.
     if (this.#folder.options.isView) await this.#snapshots.open(name, { signal })
@@ -145,7 +145,7 @@ export class MassReports {
     const loss = await measureLoss({ ...this.#deps, nodes }, pair, { counts, signal })
     const files = compared + loss.moved + loss.added
     const nextMs = clock.monotonicMs() + Math.max(0, files - massLimits.cheapFiles) * massLimits.msPerFile
-    this.#measured.set(ids[0]!, { loss, picture, nextMs })
+    this.#measured.set(ids[0]!, { loss, unixfsRoot, nextMs })
     return loss
   }
 }

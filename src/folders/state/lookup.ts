@@ -19,7 +19,7 @@ import { isMarker } from '../objects/markers.ts'
 import type { Arrival } from '../open/arrival.ts'
 import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile } from '../types.ts'
 
-type Source = Pick<FolderState, 'reader' | 'bring'> & { readonly nodes: Nodes; readonly state: State }
+type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes; readonly state: State }
 
 /** Content that the caller has kept, because a lean store may not have it any more. */
 type SavedContent = (cid: CID) => Uint8Array | undefined
@@ -142,11 +142,11 @@ function versionsOf(rowName: string, row: Row | undefined, name: string): PathVe
 
 /** A file of the folder, fetched if necessary. The caller limits its size. */
 export async function readContent(
-  state: Pick<FolderState, 'reader' | 'bring'>,
+  state: Pick<FolderState, 'reader' | 'fetchDag'>,
   { cid, sizeBytes }: { cid: CID; sizeBytes: number },
   { signal }: Abortable,
 ): Promise<Buffer> {
-  await state.bring(cid, { signal })
+  await state.fetchDag(cid, { signal })
   const chunks = readFile(state.reader, cid, { signal, length: sizeBytes })
   return Buffer.concat(await Array.fromAsync(chunks, (chunk) => Buffer.from(chunk)))
 }

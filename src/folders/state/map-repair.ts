@@ -103,7 +103,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
       const { absent, isComplete } = await groups.probe(nodes, { first: others.map(({ peer }) => peer), signal })
       if (isComplete) for (const node of absent) nowhere.add(node)
       const elsewhere = nodes.filter((node) => !absent.includes(node))
-      await state.bringAll(elsewhere, { linksOf: () => [], signal })
+      await state.fetchAll(elsewhere, { linksOf: () => [], signal })
     }
     const unreadable: CID[] = []
     const visit = (node: CID, kind: string): undefined => void (kind === 'unreadable' && unreadable.push(node))

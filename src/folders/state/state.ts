@@ -408,8 +408,8 @@ export class SharedState implements FolderState {
   }
 
   /** Fetches all available contents, then throws the first error, if any. */
-  bringMost(cids: readonly CID[], options: Abortable = {}): Promise<void> {
-    return this.#content.bringMost(cids, options)
+  fetchAvailable(cids: readonly CID[], options: Abortable = {}): Promise<void> {
+    return this.#content.fetchAvailable(cids, options)
   }
 
   /** Runs work between two changes. */
@@ -417,12 +417,12 @@ export class SharedState implements FolderState {
     return this.#turns.run(work)
   }
 
-  bring(cid: CID, options: Abortable = {}): Promise<void> {
-    return this.#content.bring(cid, options)
+  fetchDag(cid: CID, options: Abortable = {}): Promise<void> {
+    return this.#content.fetchDag(cid, options)
   }
 
-  bringAll(cids: readonly CID[], options: DagOptions = {}): Promise<void> {
-    return this.#content.bringAll(cids, options)
+  fetchAll(cids: readonly CID[], options: DagOptions = {}): Promise<void> {
+    return this.#content.fetchAll(cids, options)
   }
 
   async isSafe(root: string): Promise<boolean> {

@@ -138,10 +138,10 @@ export class Session implements FetchSession {
   }
 
   fetchDag(root: CID, options: DagOptions = {}): Promise<void> {
-    return this.bringAll([root], options)
+    return this.fetchAll([root], options)
   }
 
-  bringAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
+  fetchAll(roots: readonly CID[], options: DagOptions = {}): Promise<void> {
     const want = this.want.bind(this)
     const until = (promise: Promise<void>) => this.until(promise, options.signal)
     return fetchDags({ ...this.#deps, tally: this.#tally, want, until }, roots, options)

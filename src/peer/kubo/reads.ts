@@ -57,7 +57,7 @@ export function tarAt(context: RpcContext, path: string): AsyncGenerator<Uint8Ar
 
 export function carAt(context: RpcContext, path: string): AsyncGenerator<Uint8Array> {
   return readAt(context, path, 'export', async function* (content, { cid }, options) {
-    await content.bring(cid, options)
+    await content.fetchDag(cid, options)
     yield* exportCar(content, [cid], options)
   })
 }

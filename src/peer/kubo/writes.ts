@@ -119,7 +119,7 @@ async function completeAndPin(context: RpcContext, root: CID, lease: Lease): Pro
   const { deps, signal } = context
   await resolveIpfsPath(context, root.toString())
   await using content = contentOf({ store: deps.store, online: deps.needOnline() }, { root, lease, signal })
-  await content.bring(root, { signal })
+  await content.fetchDag(root, { signal })
   await pinContent(deps.pinning(), root, {}, { signal })
 }
 
@@ -128,7 +128,7 @@ export async function pinPath(context: RpcContext, path: string, label: string |
   const resolved = await resolveIpfsPath(context, path)
   return await deps.peer.reading.run(path, 'pin add', { signal, resolved }, async (content, ref, signal) => {
     const cid = await rootOf(content, ref, signal)
-    await content.bring(cid, { signal })
+    await content.fetchDag(cid, { signal })
     await pinContent(deps.pinning(), cid, { label }, { signal })
     return cid
   })

@@ -108,7 +108,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         return infoOf(made, base)
       }
       try {
-        const made = await this.#bring(link, { ...options, signal }, async ({ isPinned, isPrivate, ...shown }) => {
+        const made = await this.#fetch(link, { ...options, signal }, async ({ isPinned, isPrivate, ...shown }) => {
           // Skip the label for private content: looking it up would reveal the CID to other members.
           const called = link.name || (isPrivate ? '' : await this.#labelOf(shown.shown, { signal }))
           return { ...link, ...shown, name: called, follows: link.follows && !isPinned }
@@ -237,12 +237,12 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
-    const following = this.#bring(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
+    const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
     await following.catch(() => signal.throwIfAborted())
   }
 
   /** Fetches the REF's current content, and stores its root together with the link that `linkFor` returns. */
-  #bring(
+  #fetch(
     before: Pick<Link, 'secret' | 'ref'> & Partial<Pick<Link, 'shown'>>,
     options: LongOptions,
     linkFor: (found: { shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }) => Promise<Link>,
@@ -258,7 +258,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         )
       const { pins } = resolved.space?.store ?? store
       const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))
-      if (!isKept) await content.bring(cid, { signal })
+      if (!isKept) await content.fetchDag(cid, { signal })
       const [isPinned, isPrivate] = [resolved.isPinned === true, resolved.space !== undefined]
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
       // A link that was removed meanwhile must not come back.

@@ -209,7 +209,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
-  const ofStore = runStoreWorkers(deps, { collecting, folders, mend: () => components.pins.repair() }, scope)
+  const ofStore = runStoreWorkers(deps, { collecting, folders, repair: () => components.pins.repair() }, scope)
   const housekeeping = runWorkers(scope, deps, [machines, kept, uptime, ...workers])
   const loops = [...host.loops, ...components.loops, ...objectLoops, ...ofStore, ...housekeeping]
   const closing = scope.move()
@@ -231,13 +231,13 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
 
 function runStoreWorkers(
   deps: OnlineDeps,
-  { collecting, folders, mend }: Pick<Online, 'folders'> & { collecting: Collecting; mend: () => void },
+  { collecting, folders, repair }: Pick<Online, 'folders'> & { collecting: Collecting; repair: () => void },
   scope: Scope,
 ): WorkerLoop[] {
   const { store, activities } = deps
   const events = deps.environment.diskEvents
-  const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: mend })
-  const missing = new MissingFiles({ ...deps, onMissing: mend })
+  const scrub = new Scrub({ ...deps, table: store.table('scrub'), onRot: repair })
+  const missing = new MissingFiles({ ...deps, onMissing: repair })
   const disks = scope.use(new DiskMonitor(store, () => collecting.soon()))
   const folderPaths = (): string[] => folders?.all().flatMap(({ options }) => options.path ?? []) ?? []
   const watch = activities && events ? [scope.use(new StoreWatch({ ...deps, activities, events, folderPaths }))] : []

@@ -43,9 +43,9 @@ import type { Online } from '../node/online.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
   /** Ensures that the store has the whole DAG, or only the blocks that `linksOf` selects. */
-  bring(cid: CID, options?: DagOptions): Promise<void>
-  /** Prefetches: like `bring`, but does not wait for other peers. A missing block is reported when it is read. */
-  bringAhead(cid: CID, options?: DagOptions): Promise<void>
+  fetchDag(cid: CID, options?: DagOptions): Promise<void>
+  /** Prefetches: like `fetchDag`, but does not wait for other peers. A missing block is reported when it is read. */
+  prefetch(cid: CID, options?: DagOptions): Promise<void>
   report(): FetchReport
 }
 
@@ -115,16 +115,16 @@ class OnlineContent implements Content {
     else await work(await session.get(cid, options))
   }
 
-  bring(cid: CID, options?: DagOptions): Promise<void> {
+  fetchDag(cid: CID, options?: DagOptions): Promise<void> {
     return this.#opened().fetchDag(cid, options)
   }
 
-  async bringAhead(cid: CID, options?: DagOptions): Promise<void> {
-    this.#ahead.push(this.bring(cid, options).catch(() => {}))
+  async prefetch(cid: CID, options?: DagOptions): Promise<void> {
+    this.#ahead.push(this.fetchDag(cid, options).catch(() => {}))
   }
 
-  bringAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
-    return this.#opened().bringAll(roots, options)
+  fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {
+    return this.#opened().fetchAll(roots, options)
   }
 
   report(): FetchReport {
@@ -156,7 +156,7 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }
-  const bringHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
+  const fetchHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
     const touch = (cid: CID) => !(copiesReferences && store.isReference?.(cid)) && writer.touch(cid)
     // Touch every block, so that the lease protects it. Leaves need not be read for that, unless they are stored only
@@ -175,12 +175,12 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
   }
   return {
     get,
-    bring: (root, options) => bringHere([root], options),
-    async bringAll(roots, { isKept = true, onLeaf, copiesReferences, signal } = {}) {
-      if (isKept) return await bringHere(roots, { copiesReferences, signal })
+    fetchDag: (root, options) => fetchHere([root], options),
+    async fetchAll(roots, { isKept = true, onLeaf, copiesReferences, signal } = {}) {
+      if (isKept) return await fetchHere(roots, { copiesReferences, signal })
       for (const cid of roots) onLeaf?.(cid, await get(cid, { signal }))
     },
-    bringAhead: (root, options) => bringHere([root], options),
+    prefetch: (root, options) => fetchHere([root], options),
     report: () => ({ blocks: 0, bytes: 0, sources: {} }),
     [Symbol.asyncDispose]: async () => {},
   }
@@ -243,7 +243,7 @@ export async function importContent(
     if (!pin) continue
     // Fetch any missing blocks: a CAR may hold only part of a DAG, but a pin needs all of it.
     await using content = contentOf(deps, { root, lease, signal, onProgress })
-    await content.bring(root, { signal })
+    await content.fetchDag(root, { signal })
     const { note } = await pin(root)
     if (note !== undefined) Object.assign(one, { note })
   }
@@ -272,7 +272,7 @@ export async function writeContent(
   const placed = new PlacedFiles()
   const target = await resolvePath(content, resolved, { signal })
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
-  await content.bringAhead(target.cid, { signal, linksOf: linksBesidesPieces })
+  await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
   const named = output ?? name
   // Like `cp`: if the destination of a file is a directory, the file is written into it under its own name.
   const path = target.type === 'file' && (await isFolder(named)) ? join(named, name) : named

@@ -70,7 +70,7 @@ export class Dag {
     using lease = store.lease('dag put')
     if (first) {
       await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
-      await content.bringAll!([first, ...others], { signal, linksOf: reading.plainLinks })
+      await content.fetchAll!([first, ...others], { signal, linksOf: reading.plainLinks })
     }
     await using writer = store.writer(lease)
     await writer.put(block, { signal })

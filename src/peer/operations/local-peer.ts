@@ -255,7 +255,7 @@ export class LocalPeer implements Peer {
         const { loose } = this.#deps.store
         const linksOf: LinksOf = (block) =>
           loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
-        await content.bring(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
+        await content.fetchDag(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
         const label = defaultLabelOf(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
       })
@@ -335,7 +335,7 @@ export class LocalPeer implements Peer {
   async *exportCar(ref: string, options: LongOptions = {}): AsyncGenerator<Uint8Array> {
     yield* this.reading.stream(ref, 'export', options, async function* (content, resolved, signal) {
       const target = await resolvePath(content, resolved, { signal })
-      await content.bring(target.cid, { signal })
+      await content.fetchDag(target.cid, { signal })
       yield* exportCar(content, [target.cid], { signal })
     })
   }

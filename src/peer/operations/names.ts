@@ -69,11 +69,11 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
 /** The resolvers for the names in a REF. Looking up a cluster name throws NO_MEMBER on a non-member. */
 export function resolversOf(
   components: Pick<Components, 'names' | 'ipns' | 'members'> & Partial<Pick<Components, 'pins'>>,
-  folders?: Pick<AllFolders, 'picture'>,
+  folders?: Pick<AllFolders, 'unixfsRoot'>,
 ): NameResolvers {
   return {
     folder: async (name, options) =>
-      await folders?.picture(name, options).catch((error: unknown) => {
+      await folders?.unixfsRoot(name, options).catch((error: unknown) => {
         // A peer that was forgotten while running still has its folders, but gets no answers. Report that cause.
         requireMember(components)
         throw error

@@ -76,12 +76,12 @@ export class Reading {
     const online = this.#online()
     const folders = online?.folders
     let named: Resolved | undefined
-    const picture = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
-      const root = await folders?.picture(name, options)
+    const unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
+      const root = await folders?.unixfsRoot(name, options)
       if (root) named = { root, path: [], space: await folders?.privateOf(name, options) }
       return root
     }
-    const localPicture = async (name: string): Promise<CID | undefined> => {
+    const localUnixfsRoot = async (name: string): Promise<CID | undefined> => {
       const here = folders?.localUnixfsRoot(name)
       if (here) named = { ...here, path: [] }
       return here?.root
@@ -89,8 +89,8 @@ export class Reading {
     const namers =
       online &&
       (offline
-        ? localResolvers(online.components, localPicture)
-        : resolversOf(online.components, folders && { picture }))
+        ? localResolvers(online.components, localUnixfsRoot)
+        : resolversOf(online.components, folders && { unixfsRoot }))
     const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
     // Check private folders before the network: a search would reveal a private CID to other machines.

@@ -29,7 +29,7 @@ async function scene(context: TestContext, claimed = (sizeBytes: number) => size
       if (cid.code === codecs.raw) asked.alone.push(cid)
       return blocks.get(cid)
     },
-    async bringAll(cids, { isKept, onLeaf } = {}) {
+    async fetchAll(cids, { isKept, onLeaf } = {}) {
       if (isKept !== false) return
       asked.together.push(...cids)
       for (const cid of cids) onLeaf?.(cid, await blocks.get(cid))

@@ -84,9 +84,9 @@ test('nothing is written through a link that replaced a directory during a downl
   await world.start()
   await world.saveElsewhere('d/a', 'a')
   await world.rest()
-  const bring = world.state.bringAll.bind(world.state)
-  world.state.bringAll = async (...given) => {
-    await bring(...given)
+  const fetchAll = world.state.fetchAll.bind(world.state)
+  world.state.fetchAll = async (...given) => {
+    await fetchAll(...given)
     world.files.delete(`${root}/d`)
     world.files.put(`${root}/d`, Buffer.from('/others'), { kind: 'link' })
   }
@@ -128,7 +128,7 @@ test('an unavailable large file arrives once a machine has it, and is then serve
 test('a folder can be closed while more files are queued than are fetched at once', async () => {
   const world = await World.open()
   const stopped: string[] = []
-  world.state.bring = (cid: CID, { signal }: Abortable = {}) =>
+  world.state.fetchDag = (cid: CID, { signal }: Abortable = {}) =>
     new Promise((_, reject) => {
       signal?.addEventListener('abort', () => {
         stopped.push(String(cid))

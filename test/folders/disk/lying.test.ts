@@ -27,7 +27,7 @@ test('files that are falsely reported as small are not read into memory together
   const block = raw(Buffer.alloc(limits.inlineBytesMax + 1))
   const store = await openMemoryStore({ ...deps, disk: new MemoryDisk() })
   await putAll(store, [block])
-  const state = { bringAll: async () => {} }
+  const state = { fetchAll: async () => {} }
   const others = { store, state, storage: { isLean: false }, needFolder: async () => {} } as unknown as SmallFilesDeps
   const all = [{ path: 'a', item: fileOf(block, 1), tag: 'tag' }]
   await assert.rejects(pullSmallFiles(others, all, {}), { code: 'DAG_INVALID' })

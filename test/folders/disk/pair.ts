@@ -38,7 +38,7 @@ class Member {
     const { store, clock, files } = this.#world
     if (!this.state) await this.table.write([putOpenRow(this.options)])
     const [options] = openRows(this.table)
-    const bringAll = async (cids, { isKept = true, onLeaf }) => {
+    const fetchAll = async (cids, { isKept = true, onLeaf }) => {
       using lease = store.lease('fetch')
       await using writer = store.writer(lease)
       for await (const block of walkDag(store.readable, cids))
@@ -46,7 +46,7 @@ class Member {
       await writer.flush()
     }
     const fetcher = {
-      session: () => ({ get: (cid) => store.get(cid), bringAll, [Symbol.asyncDispose]: async () => {} }),
+      session: () => ({ get: (cid) => store.get(cid), fetchAll, [Symbol.asyncDispose]: async () => {} }),
     }
     const deps = {
       store,

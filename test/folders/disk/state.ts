@@ -31,10 +31,10 @@ export class PlainState implements FolderState {
   /** Called before and after each change of this disk: where a process may end. */
   gate: () => Promise<void> = async () => {}
 
-  constructor(deps: { elsewhere: MemoryBlocks; reader: BlockReader; bring: (cid: CID) => Promise<void> }) {
+  constructor(deps: { elsewhere: MemoryBlocks; reader: BlockReader; fetchDag: (cid: CID) => Promise<void> }) {
     this.elsewhere = deps.elsewhere
     this.reader = deps.reader
-    this.#here = deps.bring
+    this.#here = deps.fetchDag
   }
 
   get root(): string {
@@ -97,11 +97,11 @@ export class PlainState implements FolderState {
     return tags
   }
 
-  async bring(cid: CID): Promise<void> {
+  async fetchDag(cid: CID): Promise<void> {
     await this.#here(cid)
   }
 
-  async bringAll(cids: readonly CID[], { isKept = true, onLeaf }: DagOptions = {}): Promise<void> {
+  async fetchAll(cids: readonly CID[], { isKept = true, onLeaf }: DagOptions = {}): Promise<void> {
     for (const cid of cids)
       if (isKept) await this.#here(cid)
       else onLeaf?.(cid, await this.reader.get(cid))

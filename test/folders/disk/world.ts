@@ -61,8 +61,8 @@ export class World {
     this.state = new PlainState({
       elsewhere,
       reader: { get: (cid) => (store.has(cid) ? store : elsewhere).get(cid) },
-      bring: async (cid) => {
-        using lease = store.lease('bring')
+      fetchDag: async (cid) => {
+        using lease = store.lease('fetch')
         await using writer = store.writer(lease)
         for await (const block of walkDag(store.has(cid) ? store : elsewhere, [cid])) await writer.put(block)
         await writer.flush()

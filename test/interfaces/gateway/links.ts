@@ -41,7 +41,7 @@ export async function openLinks() {
         }),
       )
     },
-    bring: (cid: CID) => state.arrives(cid),
+    fetchDag: (cid: CID) => state.arrives(cid),
   }
   /** `photos` is a name, and `notes.txt` what a list of pins calls a file. */
   const refOf = (ref: string) =>

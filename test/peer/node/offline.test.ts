@@ -17,8 +17,8 @@ test('pieces in user files are copied into the store only if the caller asks for
   const sizeOf = (cid: CID) => (readable.has(cid) ? 10 : undefined)
   const store = { get: readable.get.bind(readable), sizeOf, writer: () => kept } as Partial<BlockStore> as BlockStore
   await using content = contentOf({ store, online: undefined }, { root, lease: {} as Lease })
-  await content.bring(root, { linksOf: linksBesidesPieces })
+  await content.fetchDag(root, { linksOf: linksBesidesPieces })
   assert.equal(kept.size, 1, 'the root')
-  await content.bring(root)
+  await content.fetchDag(root)
   assert.equal(kept.size, readable.size)
 })

@@ -67,7 +67,7 @@ test('an IPNS name is published unresolved, other names are resolved first, and 
 
 test('a machine that was forgotten while running reports that, instead of an unanswered folder lookup', async () => {
   const members = { standing: 'forgotten', status: () => 'this peer was forgotten' }
-  const namers = resolversOf({ members } as never, { picture: () => Promise.reject(new Error('nobody answers')) })
+  const namers = resolversOf({ members } as never, { unixfsRoot: () => Promise.reject(new Error('nobody answers')) })
   await assert.rejects(resolveRef('team/handbook', namers), /was forgotten/)
 })
 

@@ -57,7 +57,7 @@ export class LeafGroups implements AsyncDisposable {
   readonly #seen = new Seen()
   readonly #postponed: LeafFile[] = []
   readonly #over = new AbortController()
-  #bringing: Promise<unknown> = Promise.resolve()
+  #fetching: Promise<unknown> = Promise.resolve()
   #files: LeafFile[] = []
   #bytes = 0
 
@@ -100,7 +100,7 @@ export class LeafGroups implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#lanes[Symbol.asyncDispose]()
     this.#over.abort()
-    await this.#bringing
+    await this.#fetching
   }
 
   async #missing(files: LeafFile[]): Promise<LeafFile[]> {
@@ -124,7 +124,7 @@ export class LeafGroups implements AsyncDisposable {
       if (bytes.byteLength <= sizes.get(cid)!) blocks.set(cid, Block.known(cid, bytes, memory).lasting())
     }
     try {
-      await reader.bringAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
+      await reader.fetchAll?.([...sizes.keys()], { signal, isKept, onLeaf, skipsLacking: mayPostpone })
     } finally {
       // Write the blocks that arrived even if the rest failed, so that they need not be fetched again.
       for (const file of files) if (blocks.has(file.cid)) await write(file, blocks.get(file.cid)!)
@@ -135,8 +135,8 @@ export class LeafGroups implements AsyncDisposable {
       this.#postponed.push(...rest)
       const cids = rest.map(({ cid }) => cid)
       // Errors can be ignored here, because `end` reads these blocks and reports them.
-      const bringing = reader.bringAll?.(cids, { signal: this.#over.signal }).catch(() => {})
-      this.#bringing = Promise.all([this.#bringing, bringing])
+      const fetching = reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(() => {})
+      this.#fetching = Promise.all([this.#fetching, fetching])
     }
   }
 }

@@ -223,7 +223,7 @@ class Writing implements AsyncDisposable {
     const files = this.#replacing ?? []
     const cids = files.map(({ cid }) => cid)
     this.#replacing = undefined
-    await this.#reader.bringAll?.(cids, { signal, copiesReferences: true })
+    await this.#reader.fetchAll?.(cids, { signal, copiesReferences: true })
     await this.#writeAll(files)
   }
 

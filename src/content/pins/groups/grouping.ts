@@ -247,7 +247,7 @@ export class Grouping extends WakeableWorker {
       label: options.name,
       basis: this.#deps.hooks.basisOf(state),
       sources: others.map(({ peer }) => peer),
-      fetch: (blocks) => shared.bringAll(blocks, { linksOf: () => [], signal }),
+      fetch: (blocks) => shared.fetchAll(blocks, { linksOf: () => [], signal }),
       isLatest: () => shared.cid === cid,
       placement: (holding) => this.#placement(holding, signal),
       onReferenced: (key, entries) => {

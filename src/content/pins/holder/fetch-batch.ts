@@ -35,7 +35,7 @@ export async function fetchBatch(
   const options = { hints: sources, background: true, patienceMs: smallPins.patienceMs, signal, onProgress }
   await using session = fetcher.session(roots[0]!, lease, options)
   // Received blocks are verified on arrival. Local blocks are reread, since they may be corrupt.
-  await session.bringAll(roots, { rereads: true, signal: controller.signal })
+  await session.fetchAll(roots, { rereads: true, signal: controller.signal })
   controller.signal.throwIfAborted()
   const completing = replicas.filter((replica) => !isAborted(replica)).map((replica) => holdings.complete(replica))
   // The lease must last until every root is durable.

@@ -144,8 +144,8 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   const cidsOf = (entries: readonly Entry[]): CID[] => entries.map(({ cid }) => cid)
   const options = { copiesReferences, signal: controller.signal }
   try {
-    await session.bringAll(cidsOf([...absent, ...lost]), options)
-    await session.bringAll(cidsOf(here), { ...options, rereads: true })
+    await session.fetchAll(cidsOf([...absent, ...lost]), options)
+    await session.fetchAll(cidsOf(here), { ...options, rereads: true })
   } catch (error) {
     if (!controller.signal.aborted) await holdings.keepPartial(replica, root).catch(() => {})
     throw error

@@ -69,9 +69,9 @@ export class Downloader {
     using _room = await storage.roomFor(item, state.reader, { signal })
     // A large file is written as it downloads. A retry fetches all blocks first, because one may be unavailable for a long time.
     const isHere = isSmall || isRetry
-    if (isHere) await state.bring(item.cid, { signal })
+    if (isHere) await state.fetchDag(item.cid, { signal })
     await write(isHere ? store : state.reader, async (path, place) => {
-      if (!isHere) await state.bring(item.cid, { signal })
+      if (!isHere) await state.fetchDag(item.cid, { signal })
       return await placeAndClone(store, { ...item, path }, place)
     })
   }

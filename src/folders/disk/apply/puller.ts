@@ -352,7 +352,7 @@ export class Puller implements AsyncDisposable {
     const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, now))
     if (item && (needsBytes || isInTheWay)) {
       await this.#parents.need(parentOf(path))
-      if (item.type === 'link') await state.bring(item.cid, { signal })
+      if (item.type === 'link') await state.fetchDag(item.cid, { signal })
       if (item.type === 'file')
         return await this.#downloader.receive(wanted, item, { signal, onWritten, isRetry: this.#postponed.has(path) })
     }

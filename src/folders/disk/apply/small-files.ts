@@ -19,7 +19,7 @@ export interface SmallFilesDeps {
   files: UserFiles
   root: Root
   placer: Placer
-  state: Pick<FolderState, 'bringAll' | 'reader'>
+  state: Pick<FolderState, 'fetchAll' | 'reader'>
   store: DiskStore
   storage: Storage
   /** Creates a directory and its parents. */
@@ -91,8 +91,8 @@ async function contentsOf(
       if (block) onLeaf(cid, block)
     }
     const remote = cids.filter((cid) => !received.has(keyOf(cid)))
-    await state.bringAll(remote, { signal, onLeaf, isKept: false })
-  } else await state.bringAll(cids, { signal, onLeaf })
+    await state.fetchAll(remote, { signal, onLeaf, isKept: false })
+  } else await state.fetchAll(cids, { signal, onLeaf })
   const reader = storage.isLean ? new LeanReader({ state, store }) : store
   const contents: Uint8Array[] = []
   for (const cid of cids) {

@@ -144,7 +144,7 @@ export async function lackingOn(
       if (!isRight)
         return `${where} has ${cid ?? 'nothing'} at ${path}, and not ${[...texts][0]?.split(' .')[0] ?? 'nothing'}`
       if (!cid) continue
-      await programOf(peer).call((_, { signal }) => open.state.bringAll([cid], { linksOf: () => [], signal }))
+      await programOf(peer).call((_, { signal }) => open.state.fetchAll([cid], { linksOf: () => [], signal }))
       await open.store.get(cid)
     }
   return undefined

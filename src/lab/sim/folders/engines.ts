@@ -133,9 +133,9 @@ export class Engines {
       for await (const block of blocks) await writer.put(block)
       await writer.flush()
     }
-    const session: Pick<FetchSession, 'get' | 'bringAll' | typeof Symbol.asyncDispose> = {
+    const session: Pick<FetchSession, 'get' | 'fetchAll' | typeof Symbol.asyncDispose> = {
       get: async (cid) => await keep([await read(cid)]).then(() => store.get(cid)),
-      bringAll: (cids) => keep(walkDag({ get: read }, [...cids])),
+      fetchAll: (cids) => keep(walkDag({ get: read }, [...cids])),
       [Symbol.asyncDispose]: async () => {},
     }
     return { session: () => session as FetchSession }

@@ -25,7 +25,7 @@ const ofPins = {
   // A holder leaves out one of several blocks that it fetches for a group, and an audit may miss that.
   'skips-a-block': (real) =>
     withSessions(real, (session) => ({
-      bringAll: (roots, options) => session.bringAll(roots.length > 2 ? roots.slice(1) : roots, options),
+      fetchAll: (roots, options) => session.fetchAll(roots.length > 2 ? roots.slice(1) : roots, options),
     })),
   // The writer of a group keeps only its manifest, before anybody has proven a copy.
   'drops-own-writes': (real) =>

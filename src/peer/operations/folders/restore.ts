@@ -105,7 +105,12 @@ export async function restoreTo(
   const { state } = handle.folder
   const steps: RestoreStep[] = []
   const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0
-  const source = { reader: state.reader, nodes: state.nodes, random, bring: (cid: CID) => state.bring(cid, { signal }) }
+  const source = {
+    reader: state.reader,
+    nodes: state.nodes,
+    random,
+    fetchDag: (cid: CID) => state.fetchDag(cid, { signal }),
+  }
   const write = (top: Directory): ReturnType<typeof writeDirectory> => writeDirectory(source, top, request)
   const how = { ...(await optionsOf(folders, handle.folder, request)), deletedOnly: false, omitsUnknown: true, allows }
   const { path, files } = await (how.source ? write(how.source) : state.withTreeAt(names, atMs, write, how))
@@ -117,13 +122,13 @@ export async function writeDirectory(
     reader,
     nodes,
     random,
-    bring,
-  }: { reader: BlockReader; nodes: Nodes; random: Random; bring?: (cid: CID) => Promise<void> },
+    fetchDag,
+  }: { reader: BlockReader; nodes: Nodes; random: Random; fetchDag?: (cid: CID) => Promise<void> },
   top: Directory,
   { names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { output: string },
 ): Promise<{ path: string; files: number }> {
   const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
-  await bring?.(cid)
+  await fetchDag?.(cid)
   const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
   return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'TARGET_EXISTS') throw error
