@@ -97,8 +97,8 @@ export function unappliedOf(item: Item, now: FileStat, volume: Capabilities): Lo
 }
 
 /**
- * The mode to set locally. The owner always gets read access, which syncing needs. Special bits are dropped, so that no other machine
- * can create a setuid program here.
+ * The mode to set locally. The file's owner always gets read access, which syncing needs. Special bits are dropped, so
+ * that no other machine can create a setuid program here.
  */
 export function ownersMode(item: Exclude<Item, { type: 'link' }>): number {
   return (item.mode & 0o777) | (item.type === 'folder' ? 0o500 : 0o400)
@@ -134,7 +134,7 @@ export type Step =
   | 'scan'
 
 export function stepTo({ item, tag }: Wanted, entry: IndexEntry | undefined, now: FileStat | undefined): Step {
-  // No scan records a new mode of a directory without a version, so asking for one would never end.
+  // Ignore the mode of a directory without a version tag. Scans do not index it, so 'scan' would repeat forever.
   const isAsIndexed = entry?.item.type === 'folder' && entry.tag === undefined ? hasSameBytes : isUntouched
   if (!item) {
     if (!now || !entry) return 'none'

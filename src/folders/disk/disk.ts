@@ -59,7 +59,7 @@ export class Disk implements FolderDisk {
   /** The fingerprint of the root directory in the last pass. */
   #fingerprint: string | undefined
   #paused: string | undefined
-  /** Why the last scan failed, for example because the home is full. */
+  /** Why the last scan failed, for example because the disk of the home directory is full. */
   #failure: string | undefined
   #writeError: unknown
   #wakeScanner = () => {}

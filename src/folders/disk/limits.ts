@@ -1,10 +1,13 @@
-// Limits and intervals for scanning a folder's directory and writing files to it, each with its reason. The limits of
-// the folder format are in src/folders/map/limits.ts.
+// Limits and intervals for scanning a folder's directory and writing files to it. The limits of the folder format are
+// in src/folders/map/limits.ts.
 
 const MiB = 1024 ** 2
 
 export const diskLimits = {
-  /** Up to this many files, a change without a watcher event is found within about a minute, whatever that costs. */
+  /**
+   * Up to this many files, a change without a watcher event is normally found within about a minute, even if that
+   * exceeds the CPU budget of `scanPauseFactor`.
+   */
   promptFilesMax: 10_000,
   /**
    * A folder above `promptFilesMax` is checked for writes without events in slices of this many files. Each thousand
@@ -23,7 +26,10 @@ export const diskLimits = {
    * can spin down.
    */
   warmRoundsLeast: 36,
-  /** The pause after a scan, in multiples of its duration. Threads add CPU time to it, and the sum must stay below 2 % of a core. */
+  /**
+   * The pause after a scan, in multiples of its duration. With the CPU time of worker threads, scans should stay below
+   * 2 % of a core.
+   */
   scanPauseFactor: 100,
   /** A scan that ends within this time runs alone: it recognizes more renames when it sees all changes together. */
   scanAloneMs: 1_000,
@@ -62,7 +68,10 @@ export const diskLimits = {
   renamePartPaths: 16_000,
   /** Vanished or new paths that a scan holds back while it searches for the other half of their rename. */
   renamedPathsMax: 1_000_000,
-  /** Files of a removed directory that are searched for among the incoming files, to detect a move. Any one may have changed too. */
+  /**
+   * Files of a removed directory that are searched for among the incoming files, to detect a move. Several are used,
+   * since some may have been edited too.
+   */
   moveSamples: 8,
   /** A file that is read this soon after a change may still be memory-mapped by a program that potluck cannot see. */
   justChangedMs: 1_000,
@@ -70,7 +79,9 @@ export const diskLimits = {
   silentMs: 45_000,
   /** A folder whose disk takes longer to answer is opened later, so that the others need not wait. */
   openMs: 3_000,
-  /** A large file whose changes are closer than this is still being written. It covers the pauses of a download. */
+  /**
+   * A large file that changes again within this time counts as being written. The time covers the pauses of a download.
+   */
   restlessMs: 3_000,
   /** A database that changes all the time is read at about this average rate. */
   databaseBytesPerMs: 5_000,
@@ -148,13 +159,13 @@ export const diskLimits = {
   /** Within this time, the operating system is assumed to have written a file's cached data to the disk. */
   writtenBackMs: 600_000,
   /**
-   * How long a file that a remote change has replaced is kept aside, since a program that has it open may still write
-   * to it.
+   * How long a file that a remote change has replaced is kept aside at least, unless its space is needed, since a
+   * program that has it open may still write to it.
    */
   lateWriteMs: 600_000,
   /**
-   * After this long, a replaced file that was set aside may be deleted without proven copies: the store has it as a
-   * version.
+   * After this long, a replaced file that was set aside may be deleted without proven copies, since the store has it as
+   * a version. This does not apply to a lean folder.
    */
   replacedMs: 7 * 24 * 3_600_000,
   /**

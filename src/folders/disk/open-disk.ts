@@ -1,5 +1,5 @@
-// Opens a folder's disk on the real file system: it finishes a move of the folder, and makes its directory the first time. The
-// simulator and tests give `Disk.open` a file system in memory instead.
+// Opens a folder's `Disk` on the real file system: it finishes a move of the folder, and makes its directory the first
+// time. The simulator and tests give `Disk.open` a file system in memory instead.
 import { dirname, join, resolve } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { silentMs } from '../../base/disk-calls.ts'

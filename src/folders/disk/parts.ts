@@ -1,4 +1,5 @@
-// Constructs the components that the workers of a folder's disk share. disk.ts decides when each of them runs.
+// Constructs the components that the workers of a `Disk` (the synchronizer of a folder's directory) share. disk.ts
+// decides when each of them runs.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -31,7 +32,9 @@ export interface DiskDeps extends UserFilesDeps {
   state: FolderState
   store: DiskStore
   table: Table
-  /** This peer's home, which is never shared. Replaced files are moved there if it is on the same file system. */
+  /**
+   * This peer's home directory, which is never shared. Replaced files are moved there if it is on the same file system.
+   */
   home: string
   clock: Clock
   log: Log

@@ -4,7 +4,7 @@ import type { Problem, Warning } from '../types.ts'
 import type { FileIndex, IndexEntry } from './index/file-index.ts'
 import { diskLimits } from './limits.ts'
 
-/** Findings that a full scan must confirm. They stay visible while it runs. */
+/** Values by path. Those that a full scan does not set again are dropped when the scan ends. */
 export class ScanFindings<T> extends Map<string, T> {
   #unconfirmed = new Set<string>()
 
@@ -51,6 +51,6 @@ export class Reports {
 
 export const specialReason = 'it is not a regular file, a directory or a symbolic link'
 
-/** False for sockets and devices, which have no content, and for the directory that a file system keeps for its own repairs. */
+/** True if a problem leaves content unshared. False for special files such as sockets, and for `lost+found`. */
 export const leavesFileBehind = ({ path, why }: Problem): boolean =>
   why !== specialReason && path.split('/').at(-1) !== 'lost+found'

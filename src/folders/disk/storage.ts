@@ -49,7 +49,7 @@ export class Storage {
   readonly isLean: boolean
   readonly #deps: StorageDeps
   readonly #room: DiskOptions['room']
-  /** Some file lacks its locations, its inner nodes or its copy. */
+  /** True if some file may lack its locations, its inner nodes or its copy. */
   #needsRepair: boolean
 
   constructor(deps: StorageDeps, options: Pick<DiskOptions, 'lean' | 'only' | 'room'>) {
@@ -70,7 +70,10 @@ export class Storage {
     return this.#needsRepair
   }
 
-  /** The writer for reading files whose locations will be recorded. On a lean disk it drops their leaves. Throws DISK_FULL. */
+  /**
+   * The writer for reading files whose locations will be recorded. In a lean folder it drops their leaves. Throws
+   * DISK_FULL.
+   */
   writerFor(writer: BlockWriter): BlockWriter {
     const { store } = this.#deps
     return {
@@ -119,7 +122,10 @@ export class Storage {
     return { place: this.#deps.root.at(path), cid: file?.cid, sizeBytes: file?.sizeBytes ?? 0 }
   }
 
-  /** Replaces the locations in these files; durable when it resolves. Their inner nodes must have been flushed. */
+  /**
+   * Replaces the recorded block locations of these files; durable when it resolves. Their inner nodes must have been
+   * flushed.
+   */
   async record(all: readonly Stored[]): Promise<void> {
     const { references } = this.#deps.store
     await references.forget(all.map(({ place }) => place))
@@ -195,12 +201,13 @@ export class Storage {
     const found: ReferencedFile[] = []
     for (const stored of all.filter((each) => this.#isWorthLocating(each)))
       found.push({ path: stored.place, blocks: (await this.#leavesOf(stored)) ?? [] })
-    // The file may have been replaced meanwhile, and its new locations must stay.
+    // Unlike `record`, forget nothing: a file may have been replaced meanwhile, and its new locations must stay.
     await store.references.add(found)
   }
 
   /**
-   * True if a file's locations are recorded. Small files get them only in lean mode, since they cost as much as a copy.
+   * True if a file's locations should be recorded. Small files get them only in lean mode, since they cost as much as a
+   * copy.
    */
   #isWorthLocating({ cid, sizeBytes }: Stored): boolean {
     return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)

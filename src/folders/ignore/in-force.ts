@@ -1,5 +1,5 @@
-// Decides which versions of an ignore file apply: the one on this disk and all in the shared state. An unreadable version is an
-// error unless it is about to be replaced, since pausing for it would also block its replacement. Pure.
+// Decides which versions of an ignore file apply: the one on this disk and the one in the shared state. An unreadable
+// version is an error unless it is about to be replaced, since pausing for it would also block its replacement. Pure.
 import type { CID } from 'multiformats/cid'
 import * as syncAdvice from '../../advice/sync.ts'
 import { sentenceOf } from '../../base/errors.ts'

@@ -9,7 +9,10 @@ import { matcherOf } from './patterns.ts'
 
 const any = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
-/** `origin` is the path that a rule matches: the earlier one, or the one to which it could not be moved. */
+/**
+ * A `path` that stays ignored because a rule matches `origin`: its path before a local move, or the target to which it
+ * could not follow a remote move.
+ */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })
 
@@ -54,7 +57,7 @@ export class MovedPaths {
     return this.#isNeeded(moved) ? moved : undefined
   }
 
-  /** Returns whether anything has changed. */
+  /** Adds paths, drops those that fail `stays`, and saves the list. False if nothing was added or dropped. */
   update(added: readonly MovedPath[], stays: (one: MovedPath) => boolean = () => true): Promise<boolean> {
     return this.#turns.run(async () => {
       const kept = [...this.#byPath.values()].filter(stays)

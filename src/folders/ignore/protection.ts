@@ -1,5 +1,5 @@
 // Stops access keys from changing the ignore rules. The rules decide which files of a disk are shared, so a client that
-// could change them could read ignored files, or stop others from being backed up.
+// could change them could read ignored files, or stop other files from being backed up.
 import type { Abortable } from '../../base/abort.ts'
 import { foldedName } from '../../content/files/write/names.ts'
 import { FoldersError } from '../errors.ts'

@@ -1,5 +1,6 @@
-// The files that operating systems and office programs keep for themselves. They are not added to a folder, but unlike ignored files
-// they are synchronized once the folder has them. A `!` pattern in an ignore file overrides a rule. Pure.
+// The files that operating systems and office programs keep for themselves. They are not added to a folder, but unlike
+// ignored files they are synchronized once the folder has them. A `!` pattern in an ignore file overrides the built-in
+// patterns that it matches. Pure.
 import ignore from 'ignore'
 
 /** Files that only describe how a file manager displays their directory. */

@@ -31,7 +31,7 @@ export function conflictName(name: string, machine: string, atMs: number, more?:
   return nameBeside(name, `conflict of ${machine}, ${timeInName(atMs)}${more === undefined ? '' : `, ${more}`}`)
 }
 
-/** In UTC. */
+/** Formats a time for a file name, in UTC. */
 export function timeInName(atMs: number): string {
   return timeOf(atMs).slice(0, 19).replace('T', ' ').replaceAll(':', '.')
 }

@@ -43,7 +43,10 @@ interface Content {
   isCurrent: boolean
 }
 
-/** Every file and version of a state, and then what only S3 or its snapshots have. An unreadable snapshot counts as one version. */
+/**
+ * Every file and version of a state, and then the content that only its S3 versions or its snapshots have. An
+ * unreadable snapshot counts as one version.
+ */
 export async function* keptIn(nodes: Nodes, state: State, breaks: Breaks, options: Abortable): AsyncGenerator<Content> {
   yield* versionsIn(nodes, state.top, breaks, options)
   for await (const {

@@ -1,5 +1,5 @@
-// Lists the conflict copies of a folder. Only nodes that contain some are read. Status asks after every change, so the last list is
-// reused until a change affects a copy.
+// Lists the conflict copies of a folder. Map nodes without conflict copies are skipped. The folder's status needs the
+// list after every change, so the last list is reused until a change may affect a conflict copy.
 import { machineOfCopy } from './conflict-names.ts'
 import { compareTexts, machineOf } from './entries.ts'
 import type { Nodes } from './nodes.ts'
@@ -16,7 +16,7 @@ export interface ConflictCopy {
 
 const lastLists = new WeakMap<Nodes, { top: Directory; most: number; copies: readonly ConflictCopy[] }>()
 
-/** Sorted by path. If there are more than `most`, it is unspecified which are returned. */
+/** The conflict copies, sorted by path. If there are more than `most`, it is unspecified which are returned. */
 export async function conflictCopiesIn(nodes: Nodes, top: Directory, most: number): Promise<ConflictCopy[]> {
   const last = lastLists.get(nodes)
   // Garbage collection may have deleted the earlier state.

@@ -8,7 +8,7 @@ import type { Shown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory } from './types.ts'
 
-/** Throws if a node cannot be read. */
+/** Yields the changes from `before` to `now`. Throws if a node cannot be read. */
 export async function* wantedBetween(
   nodes: Nodes,
   before: Directory | undefined,

@@ -22,8 +22,8 @@ export interface Author {
   /** Recognizes this disk's own writes, also under earlier writer IDs. Default: all writes by `writer`. */
   disk?: { isFromDisk(dot: Dot): boolean } | undefined
   /**
-   * The edits only move stranded entries, so an entry that remains at a name keeps it and does not become a conflict
-   * copy.
+   * True if the edits only move stranded entries (stranded.ts), so an entry that remains at a name keeps it and does
+   * not become a conflict copy.
    */
   isMover?: boolean | undefined
 }

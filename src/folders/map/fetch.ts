@@ -24,13 +24,17 @@ interface FetchMapDeps {
   nodes: Pick<Nodes, 'decodeAndCache'>
 }
 
-/** The reader must store the blocks that it fetches. Throws FOLDER_INVALID, and the reader's errors. */
+/**
+ * Fetches the missing nodes below `top`. The reader must store the blocks that it fetches. Throws FOLDER_INVALID, and
+ * the reader's errors.
+ */
 export async function fetchMap(
   { reader, store, nodes }: FetchMapDeps,
   top: Directory | undefined,
   { signal }: Abortable = {},
 ): Promise<void> {
-  // Fetched blocks reach the store with a delay, and a malicious map may link one block from countless places.
+  // Request each block only once: fetched blocks reach the store with a delay, and a malicious map may link one block
+  // from countless places.
   const seen = new Seen()
   /** The hash prefix of each requested node, by the hash of its block. */
   const awaited = new Map<string, string>()

@@ -9,7 +9,9 @@ import type { Nodes } from './nodes.ts'
 import { type Place, recentIn } from './recent.ts'
 import type { Directory, Entry, NamedRow, Row } from './types.ts'
 
-/** The latest changes at and below a path, newest first. Throws FOLDER_PATH_UNKNOWN if the path never existed. */
+/**
+ * The latest changes at and below a path, newest first. Throws FOLDER_PATH_UNKNOWN if the map has no row for the path.
+ */
 export async function changesIn(
   nodes: Nodes,
   top: Directory | undefined,

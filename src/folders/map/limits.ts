@@ -7,9 +7,12 @@ export const mapLimits = {
   shardAboveBytes: 16 * KiB,
   /** Format: a fan-out of 64 in form 2. An edit rewrites 3 KB for each level, against 13 KB with the usual 256. */
   shardBits: 6,
-  /** Format: size of the extension of a file item. A version in the bucket tree has its key, metadata and tags there. */
+  /**
+   * Format: the largest `extension` (extra metadata) of a file item. A version in the bucket tree has its key, metadata
+   * and tags there.
+   */
   extensionBytesMax: 20 * KiB,
-  /** Format: size of the extension of a file item in form 2. S3 allows 2 KiB of user metadata for an object. */
+  /** Format: the largest `extension` of a file item in form 2. S3 allows 2 KiB of user metadata for an object. */
   form2ExtensionBytesMax: 4 * KiB,
   /** Format: the longest name of any file system (FUSE, ZFS). 255 UTF-16 units have at most 765 bytes. */
   nameBytesMax: KiB,
@@ -27,14 +30,14 @@ export const mapLimits = {
   longConflictListsCached: 16,
   /** Rows that are read only to order changes with equal times by path. One scan can give thousands of files the same time. */
   tiedRowsMax: 200,
-  /** Renames of one file that a query follows. Each takes a search. */
+  /** Renames of one file that a query follows. Each rename needs a search of the map. */
   renamesFollowedMax: 100,
   /**
    * Clock skew allowed in the search for a rename. A version ends no earlier than it began, so one written by a fast
    * clock ends later than the rename that ended it.
    */
   renameSkewMs: 60_000,
-  /** Format: the length of a snapshot's label, and the number of hexadecimal digits in its ID. */
+  /** Format: the maximum length of a snapshot's label, and the number of hexadecimal digits in its ID. */
   labelCharactersMax: 100,
   snapshotIdDigits: 20,
   /**

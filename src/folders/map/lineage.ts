@@ -17,7 +17,10 @@ export interface Stay {
   renamedFrom: ReadonlyMap<string, string>
 }
 
-/** The path itself if it has a row, then its earlier names, nearest first. Renames up to `sinceMs` are not followed. */
+/**
+ * The stay at the path itself if it has a row, then the stays under earlier names, latest first. Renames up to
+ * `sinceMs` are not followed.
+ */
 export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: string, sinceMs = -1): Promise<Stay[]> {
   const row = (await rowsAt(nodes, top, [path])).get(path)
   if (!row) return await underFormerParent(nodes, top, path, sinceMs)

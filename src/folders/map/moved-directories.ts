@@ -4,7 +4,10 @@ import { rowsAt } from './paths.ts'
 import { departureOf, destinationsOf } from './renames.ts'
 import type { Directory, Row } from './types.ts'
 
-/** The present paths of directories, after their own renames and those of their ancestors. Deleted and unknown ones are left out. */
+/**
+ * The present paths of directories, after their own renames and those of their ancestors. A directory that no longer
+ * exists is left out, unless it or an ancestor was moved.
+ */
 export async function locateDirectories(
   nodes: Nodes,
   top: Directory | undefined,

@@ -1,5 +1,6 @@
-// Caches decoded nodes of a map. Once the cache is full, a node stays only if it is decoded twice in a short time. A
-// pass over a large folder therefore evicts nothing, and V8 frees its nodes cheaply, in the young generation.
+// Caches decoded nodes of a map. Once the cache is full, a new node enters its main part only if it is decoded twice in
+// a short time. A pass over a large folder therefore evicts nothing from there, and V8 frees the pass's nodes cheaply,
+// in the young generation.
 import { Lru } from '../../base/lru.ts'
 
 export class NodeCache<V extends { weight: number }> {

@@ -7,11 +7,14 @@ import { candidatesOf } from './shown.ts'
 import { mayBeThinned } from './thinning.ts'
 import type { Entry, Row, Version } from './types.ts'
 
-/** `thinned`: only an earlier version is kept. `missing`: none is. `clock`: a change has an impossible time. */
+/**
+ * Why an answer is uncertain. `thinned`: only a version from before the requested time is kept. `missing`: no suitable
+ * version is kept. `clock`: a change has an impossible time.
+ */
 export type Gap = 'thinned' | 'missing' | 'clock'
 
 export interface Past {
-  /** Undefined if the history has no answer: the name must then stay as it is. */
+  /** The entries at the requested time. Undefined if the history has no answer: the name must then stay as it is. */
   entries: readonly Entry[] | undefined
   gap?: Gap
 }

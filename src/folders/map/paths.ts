@@ -14,7 +14,7 @@ interface Split {
 
 const split = (paths: Iterable<string>): Split[] => Array.from(paths, (path) => ({ path, names: path.split('/') }))
 
-/** Paths without a row are left out. */
+/** The rows of these paths. Paths without a row are left out. */
 export async function rowsAt(
   nodes: Nodes,
   top: Directory | undefined,

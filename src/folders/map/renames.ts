@@ -1,5 +1,6 @@
-// A rename is one write that ends a version in one row and adds an entry to another: the version's `by` is the entry's dot. This
-// file records such links and follows them in both directions. A search reads only nodes that changed around or after the rename.
+// In the map, a rename is one write that ends a version in one row and adds an entry to another: the version's `by` is
+// the entry's dot. This file records such links and follows them in both directions. A search reads only nodes that
+// changed around or after the rename.
 import { posix } from 'node:path'
 import type { Edit } from '../types.ts'
 import { mayBeCopyName } from './conflict-names.ts'
@@ -38,7 +39,7 @@ export interface Located<T> {
 
 interface Linking {
   nowMs: number
-  /** The writer's count before the present change. */
+  /** The writer's count of writes before the present change. */
   earlier: number
   next: () => Dot
   isOwn: (dot: Dot) => boolean

@@ -1,5 +1,6 @@
-// A replaced directory was moved, and another directory has taken its path, as in a swap. The path then has the contents of
-// both, so only entries that were provably added to the moved directory follow it: their writer still had its version.
+// A replaced directory was moved, and another directory has taken its path, as in a swap. The path then has the
+// contents of both, so only entries that were provably added to the moved directory follow it: those written by a
+// machine that still had the moved directory at the old path.
 import type { Edit, TaggedPath } from '../types.ts'
 import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
 import type { Nodes } from './nodes.ts'
@@ -33,7 +34,10 @@ async function departuresOf(
   return all.flatMap(({ path, tag }) => departureFrom(path, rows.get(path), parseTag(tag).dots) ?? [])
 }
 
-/** The new paths of replaced directories. If one became trash or a backup, its replacement continues it, and it is left out. */
+/**
+ * The new paths of replaced directories. A directory that was moved to the trash or to a backup name is left out, since
+ * additions then belong in its replacement.
+ */
 export async function newPathsOf<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,
@@ -61,8 +65,8 @@ export async function locateReplaced(
 }
 
 /**
- * Finds the editor's additions to a directory that the renamer has replaced. A state that has moved them knows of the
- * rename, and so is never the editor again: entries cannot move back and forth between swapped directories.
+ * Finds the entries that the state `editor` added to a directory which the state `renamer` has moved and replaced.
+ * Finds nothing if `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
  */
 export async function replacedIn(nodes: Nodes, path: string, renamer: Side, editor: Side): Promise<Replaced[]> {
   const departure = departureFrom(path, renamer.row, new Set(editor.row.live.map(({ dot }) => keyOfDot(dot))))
@@ -80,7 +84,10 @@ export async function replacedIn(nodes: Nodes, path: string, renamer: Side, edit
   return added.size > 0 ? [{ ...departure, added }] : []
 }
 
-/** False for files and directories that the renamer has had. They may have stayed, and otherwise have links of their own. */
+/**
+ * True if a row of the editor is new to the renamer. Files and directories that the renamer knew have either stayed at
+ * their paths, or have their own recorded renames.
+ */
 function isAddition({ live, past }: Row, other: Row | undefined, { vector }: Side): boolean {
   if (live.length === 0) return other === undefined
   const isKnown = ({ dot, item }: Entry): boolean =>
@@ -89,7 +96,10 @@ function isAddition({ live, past }: Row, other: Row | undefined, { vector }: Sid
   return !live.some(isKnown) && !past.some(({ dot, by }) => hasSeen(vector, dot) && !(by && hasSeen(vector, by)))
 }
 
-/** Finds what `edits` added to directories that the state `before` had replaced already, but their disk had not. */
+/**
+ * Finds the entries that `edits` added to directories which were already replaced in the state `before`, but not yet on
+ * the disk that made the edits.
+ */
 export async function replacedBefore(
   nodes: Nodes,
   { before, after }: { before: State; after: State },

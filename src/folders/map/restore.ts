@@ -1,5 +1,5 @@
-// Restores a folder, or a part of it, to its content at an earlier time, and purges versions. A restore loses nothing:
-// the replaced content becomes a version, as with any other edit.
+// Restores a folder, or a part of it, to its content at an earlier time, and purges versions. The content that a
+// restore replaces becomes a version, as with any other edit.
 
 import type { Abortable } from '../../base/abort.ts'
 import { bucketLimits } from '../bucket/limits.ts'
@@ -257,7 +257,10 @@ async function changeRenamed(
   })
 }
 
-/** The same as `changeBelow`, but also for all rows that differ from those of a snapshot, whatever times they claim. */
+/**
+ * The same as `changeBelow`, but also for all rows that differ from those of `snapshot` (a snapshot or a holder's
+ * state), whatever times they claim.
+ */
 async function changeAgainstSnapshot(
   deps: UpdateDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],

@@ -25,7 +25,7 @@ export interface Shown {
 
 type Rows = readonly (readonly [name: string, row: Row])[]
 
-/** Everything in a directory, in the order of its rows. */
+/** The visible items of a directory in the order of its rows, followed by the conflict copies that have no row. */
 export function shownIn(rows: Rows): Shown[] {
   const shown: Shown[] = []
   const copies: Shown[] = []
@@ -113,7 +113,7 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   return nameWith(sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12))
 }
 
-/** True if the longest name that one of the row's copies can get is shortened. */
+/** True if the longest name that one of the row's conflict copies can get may be shortened. */
 export function mayHaveShortenedCopy(row: NamedRow): boolean {
   return shownOf(row, () => true).some(({ name }) => mayBeShortened(name))
 }

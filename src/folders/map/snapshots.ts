@@ -1,5 +1,6 @@
-// The snapshots of a state and their schedule: a set that only grows when states are joined. An entry is identified by its hash,
-// so no writer can alter or displace another's. src/folders/snapshots/removals.ts says which entries an admin has removed.
+// The snapshots of a state and their schedule: a set of entries. Joining two states takes the union of their sets. An
+// entry is identified by its hash, so no writer can alter or displace another's. src/folders/snapshots/removals.ts says
+// which entries an admin has removed.
 import type { CID } from 'multiformats/cid'
 import { type Block, sha256Text } from '../../core/block.ts'
 import { DirectoryUpdate, type UpdateDeps } from './directories.ts'
@@ -22,7 +23,7 @@ export function snapshotsOf({ snapshots = [] }: Pick<State, 'snapshots'>): Snaps
   return snapshots.filter((entry) => entry.kind !== 'schedule')
 }
 
-/** Without duplicates and in the order of their IDs, so that equal sets have equal bytes. */
+/** The entries without duplicates and in the order of their IDs, so that equal sets have equal bytes. */
 function setOf(entries: readonly SnapshotEntry[]): Pick<State, 'snapshots'> {
   const sorted = [...new Map(entries.map((entry) => [idOf(entry), entry]))].sort(([a], [b]) => compareTexts(a, b))
   return sorted.length > 0 ? { snapshots: sorted.map(([, entry]) => entry) } : {}

@@ -161,7 +161,7 @@ async function moveAll(
     ([a], [b]) => b.path.length - a.path.length,
   )
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
-    // Two machines could move such entries back and forth for ever.
+    // Two machines could move entries between these two paths back and forth for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
     // To the user, a move to the trash is a deletion, and a concurrent edit wins over a deletion.
     if (isIntoTrash(path, to)) continue
@@ -190,7 +190,7 @@ async function moveAdded(
       for (const entry of entries) {
         const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
         removals.push({ path, before: tag, now: undefined })
-        // An equal entry at the new path cannot stand for this one, since another machine may be moving it away.
+        // Write the entry even if the new path has an equal one, which another machine may be moving away.
         additions.push({
           path: to,
           before: undefined,

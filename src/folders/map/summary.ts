@@ -24,7 +24,10 @@ export function mergeSummaries(a: Summary, b: Summary): Summary {
   }
 }
 
-/** The summary after some rows were replaced. Undefined if they held the oldest or latest time and its successor is unknown. */
+/**
+ * The summary after some rows were replaced. Undefined if the removed rows had the oldest or latest time, and the new
+ * value can be found only by reading the other rows.
+ */
 export function summaryAfter(all: Summary, removed: Summary, added: Summary): Summary | undefined {
   if (removed.latestMs === all.latestMs && added.latestMs < all.latestMs) return undefined
   const { oldestMs } = removed

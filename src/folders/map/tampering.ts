@@ -5,7 +5,7 @@ import type { Entry, Row, State, Vector } from './types.ts'
 
 /** What holders saw of a folder at a time. */
 export interface Evidence {
-  /** At least one; several if concurrent writers had not merged yet. */
+  /** The states that holders saw: at least one, and several if concurrent writers had not merged yet. */
   states: readonly State[]
   /** Changes that claim an earlier time than this, and are not in these states, had not reached the cluster then. */
   completeMs: number

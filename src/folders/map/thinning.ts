@@ -55,7 +55,7 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
   return [...new Set([...chainTo(live.map(({ dot }) => dot)), ...deleted])].slice(0, mapLimits.versionsLast)
 }
 
-/** False if every version that was current at this time is still listed, as far as thinning is concerned. */
+/** True if thinning may have dropped a version that was current at this time. */
 export function mayBeThinned(past: readonly Version[], atMs: number): boolean {
   return past.filter(({ untilMs }) => untilMs > atMs).length >= mapLimits.versionsLast
 }

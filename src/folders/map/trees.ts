@@ -3,12 +3,12 @@
 import { CID } from 'multiformats/cid'
 import type { State } from './types.ts'
 
-/** An identity CID, which needs no block. */
+/** The identity CID of empty content, which needs no stored block. */
 export const noBytes: CID = CID.parse('bafkqaaa')
 
 export const trees = ['top', 'bucket'] as const
 
-/** When the first version of either tree ended; infinite if there is none. */
+/** The earliest time at which a kept version in either tree was replaced or deleted; infinite if there is none. */
 export function oldestEndMs(state: State): number {
   return Math.min(...trees.map((tree) => state[tree]?.oldestMs ?? Number.POSITIVE_INFINITY))
 }

@@ -38,7 +38,7 @@ export interface Version extends Entry {
 
 export interface Row {
   readonly live: readonly Entry[]
-  /** Newest end first. */
+  /** The earlier versions, the most recently ended first. */
   readonly past: readonly Version[]
   /** The dots of purged versions, which every machine must drop. */
   readonly purged: readonly Purged[]
@@ -73,7 +73,7 @@ export interface Directory {
   readonly copies: number
   /** The number of conflict copies directly in this directory that have no row of their own. */
   readonly odd: number
-  /** When the first version below ended; undefined if there is none. */
+  /** The earliest end time of the kept versions below; undefined if there is none. */
   readonly oldestMs: number | undefined
   /** When anything at or below was written or ended last. */
   readonly latestMs: number
@@ -87,14 +87,14 @@ export interface Node {
 
 export interface Part {
   readonly cid: CID
-  /** Bytes of the rows in it, and their number. */
+  /** The encoded size of the rows in this subtree, and their number. */
   readonly weight: number
   readonly count: number
-  /** Present from form 2 on. */
+  /** The summary of the rows in this subtree, stored from form 2 on. */
   readonly summary?: Summary
 }
 
-/** Everything that one machine knows about a folder at one moment. */
+/** A folder's files, versions and snapshots, as one machine has them at one moment. */
 export interface State {
   readonly form: Form
   readonly vector: Vector
@@ -102,7 +102,7 @@ export interface State {
   readonly forgottenMs: number
   /** The root directory. Undefined if the folder has no rows. */
   readonly top: Directory | undefined
-  /** Form 3; absent if there are none. */
+  /** The snapshots and their schedule, from form 3 on; absent if there are none. */
   readonly snapshots?: readonly SnapshotEntry[]
   /** Form 3: a second tree, which no disk shows, for S3's versions and settings. src/folders/bucket has its layout. */
   readonly bucket?: Directory
@@ -120,7 +120,7 @@ export type Snapshot = {
   readonly lockedUntilMs?: number | undefined
 } & ({ readonly kind: 'named' | 'monthly' | 'yearly' } | { readonly kind: 'massChange'; readonly loss: Loss })
 
-/** Numbers of files, and the machine that changed most of them. */
+/** The numbers of files that a mass change affected, and the machine that changed most of them. */
 export interface Loss {
   readonly deleted: number
   readonly rewritten: number

@@ -1,6 +1,7 @@
 // Locates set-aside files: those that a remote change replaced or deleted (asides.ts). An open file can be moved only
-// within its file system, so they are kept in the peer's home if that shares the file system, and otherwise in a hidden
-// directory at the folder's root or the nearest mount point. Lookups try both places, so the home can be moved.
+// within its file system, so they are kept in the peer's home directory if that shares the file system, and otherwise
+// in a hidden directory at the folder's root or the nearest mount point. Lookups try both places, so the home directory
+// can be moved.
 import { codeOf } from '../../../base/errors.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Root } from '../fs/root.ts'
@@ -19,7 +20,7 @@ export interface AsidePlacesDeps {
   files: UserFiles
   index: FileIndex
   root: Root
-  /** Absolute path of a directory in the peer's home. */
+  /** Absolute path of the directory for set-aside files in the peer's home directory. */
   asides: string
 }
 
@@ -101,7 +102,7 @@ export class AsidePlaces {
       folder = parentOf(folder)
       for (const separator of ['/', '-']) {
         const place = this.#hiddenIn(folder) + separator + file
-        // What was a directory above it may be a file by now.
+        // A directory in this path may have been replaced by a file.
         const now = await files
           .stat(place)
           .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND_PATH' ? undefined : Promise.reject(error)))

@@ -1,6 +1,7 @@
-// Manages set-aside files: those that a remote change replaced or deleted. If a program still writes to one, it returns as a conflict
-// copy. A remotely renamed file is moved from here to its new path. The rest are kept until enough machines have proven a copy, or
-// their space is needed.
+// Manages set-aside files: those that a remote change replaced or deleted. If a program still writes to one, it returns
+// as a conflict copy. A remotely renamed file is moved from here to its new path. The rest are kept until enough
+// machines have proven a copy, or, if the store has their content, until `replacedMs` has passed or their space is
+// needed.
 
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -31,7 +32,7 @@ export class Asides {
   readonly #kept = new Map<string, { sizeBytes: number; dueAtMs: number; keys: string[] }>()
   /** The names of files that a rename can reuse, by `keysOf`. */
   readonly #movable = new Map<string, Set<string>>()
-  /** Files that are being moved or removed. */
+  /** The names of the files that `reuse` is moving. */
   readonly #claimed = new Set<string>()
   /** Files that a power cut may have damaged. */
   #doubted = new Set<string>()
@@ -130,7 +131,10 @@ export class Asides {
     }
   }
 
-  /** Deletes the files that are due; true if there were any. `needsSpace` skips the wait, since the store has their content as versions. */
+  /**
+   * Deletes the files that are due and no longer needed; true if it dropped any. With `needsSpace`, all files are due,
+   * and a copy in the store is enough to delete one.
+   */
   async tidy({ signal, needsSpace = false }: Abortable & { needsSpace?: boolean } = {}): Promise<boolean> {
     const { index, places, files, clock, turns, storage } = this.#deps
     if (!needsSpace && clock.monotonicMs() < this.#tidyAtMs) return false
@@ -285,7 +289,7 @@ function keysOf({ path, cid, mtimeMs }: Pick<Aside, 'path' | 'cid' | 'mtimeMs'>)
   return [`${key} ${nameOf(path)}`, key]
 }
 
-/** The directory that takes the local files of one `revert`. */
+/** A name for the directory in which one `revert` saves the local files. */
 export function revertedName({ clock, random }: { clock: Pick<Clock, 'nowMs'>; random: Random }): string {
   return `reverted ${timeInName(clock.nowMs())} ${Buffer.from(random.bytes(4)).toString('hex')}`
 }

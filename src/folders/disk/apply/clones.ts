@@ -34,7 +34,7 @@ async function storeAsClone(
   clone: Clone,
   { store, writer, cid }: Pick<Written, 'cid'> & { store: BlockStore; writer: BlockWriter },
 ): Promise<void> {
-  // The sender may have reported a wrong size.
+  // Use the stored size, since the sender may have reported a wrong one.
   const whole = [{ cid, offset: 0, length: store.sizeOf(cid) ?? 0 }]
   // Only raw leaves consist of the file's bytes alone.
   for await (const leaf of cid.code === codecs.raw ? whole : leavesOf(store, cid, { skipRaw: true }))

@@ -16,7 +16,10 @@ import { storedNothing } from '../storage.ts'
 import type { Parents } from './parents.ts'
 
 export interface DirectoryMovesDeps extends DiskParts {
-  /** A directory has been moved, and that could not be recorded. Nothing may be scanned before `finish` succeeds. */
+  /**
+   * Called when a directory may have been moved without an update of the index. Nothing may be scanned before `finish`
+   * succeeds.
+   */
   onUnrecorded: () => void
   /** Called for a locally changed path, which must be scanned before it can be written. */
   onChanged: (path: string) => void
@@ -90,7 +93,7 @@ export class DirectoryMoves {
         .filter(({ from, end }) => path.endsWith(end) && !found.has(from))
         .map(({ from, end }) => ({ from, to: path.slice(0, -end.length) }))
         .filter(({ to }) => !targets.has(to))
-      // Of several directories with the same files, the one that keeps its name is meant.
+      // Of several directories with the same files, prefer the one that keeps its name.
       const move = fitting.find(({ from, to }) => nameOf(from) === nameOf(to)) ?? fitting[0]
       if (move && index.get(move.to)) merged.set(move.from, move.to)
       else if (move) {
@@ -101,14 +104,20 @@ export class DirectoryMoves {
     return Array.from(new Map([...merged, ...found]), ([from, to]) => ({ from, to }))
   }
 
-  /** Prefers the map's target where the name changes, since one equal file may suggest an unrelated directory. */
+  /**
+   * For a move that changes the directory's name, prefers the target that the map has recorded. `#find` guesses from
+   * one equal file, which may be in an unrelated directory.
+   */
   async #corrected(moves: DirectoryMove[]): Promise<DirectoryMove[]> {
     const doubtful = moves.filter(({ from, to }) => nameOf(from) !== nameOf(to)).map(({ from }) => from)
     const places = doubtful.length > 0 ? await this.#deps.state.locateDirectories?.(doubtful) : undefined
     return moves.map(({ from, to }) => ({ from, to: places?.get(from) ?? to })).filter(({ from, to }) => from !== to)
   }
 
-  /** True if the target exists, as after the first part of a large rename, or if one commit would be too large. */
+  /**
+   * True if the subdirectories must be moved separately: the target is indexed, as after the first part of a large
+   * rename, or there are too many entries for one index write.
+   */
   async #mustDivide({ from, to }: DirectoryMove): Promise<boolean> {
     const { index, clock } = this.#deps
     if (index.get(to)) return true

@@ -122,7 +122,7 @@ export class LeanReader implements BlockReader {
   }
 }
 
-/** From the store or a user's file; undefined if neither has it now. */
+/** Reads a block from the store or a user's file; undefined if neither has it now. */
 export async function readLocal({ readable }: DiskStore, cid: CID, { signal }: Abortable): Promise<Block | undefined> {
   return readable.has(cid) ? await readable.get(cid, { signal }).catch(() => void signal?.throwIfAborted()) : undefined
 }

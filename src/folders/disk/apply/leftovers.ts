@@ -61,7 +61,7 @@ export class Leftovers {
     return paths.map((path) => ({ path, losses: ['left behind'] }))
   }
 
-  /** Reports these paths until they vanish or the folder is closed. */
+  /** Warns about the first `problemsShown` of these paths until they vanish or the folder is closed. */
   noteLeftBehind(paths: IteratorObject<string>): void {
     for (const path of paths.take(diskLimits.problemsShown)) this.#leftBehind.add(path)
   }
@@ -152,7 +152,7 @@ export class Leftovers {
     return left
   }
 
-  /** Moves an ignored entry, unless that is unsafe or the target exists. */
+  /** Moves an ignored entry. False if `mayMove` refuses or the target exists. */
   async move(path: string, target: string, now: FileStat, makeDirectory: MakeDirectory): Promise<boolean> {
     const { files, root } = this.#deps
     const [from, to] = [root.at(path), root.at(target)]

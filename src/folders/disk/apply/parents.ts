@@ -1,5 +1,5 @@
 // Prepares the directories that files are about to be written into: it makes missing ones, unlocks read-only ones, and
-// never follows a link.
+// never follows a symbolic link.
 
 import type { Clock } from '../../../base/clock.ts'
 import type { Turns } from '../../../base/turns.ts'
@@ -43,7 +43,7 @@ export class Parents {
   readonly #making = new Map<string, Promise<void>>()
   /** By directory in `#making`, a deep subdirectory that waits for it. */
   readonly #below = new Map<string, string>()
-  /** Waiting directories that were made and recorded with one above them. */
+  /** Waiting directories that `#makeChainIn` has already created together with an ancestor. */
   readonly #madeAhead = new Set<string>()
   #readySinceMs = Number.NEGATIVE_INFINITY
 
@@ -115,7 +115,7 @@ export class Parents {
     await this.need(parentOf(folder))
     if (inspected.isTaken) await this.#respell(folder)
     else if (!(await files.makeFolder(root.at(folder)))) {
-      // What has come there meanwhile may be a link, or another spelling of the name.
+      // The path was taken meanwhile, perhaps by a symbolic link or another spelling of the name.
       if (isRetry) throw nameTaken(folder)
       return await this.#make(folder, true)
     }
@@ -129,7 +129,7 @@ export class Parents {
 
   /**
    * Creates the nested directories that wait below `top`. Since `top` is new and empty, they need no individual check
-   * or commit. Stops at anything unexpected, which `#make` then examines.
+   * or index write. Stops at anything unexpected, which `#make` then examines.
    */
   async #makeChainIn(top: string): Promise<Made[]> {
     const { files, root, index } = this.#deps

@@ -21,7 +21,10 @@ import { changedHere, type Placement, Steps, statOfGone, type Temporary } from '
 export interface PlacerDeps extends DiskParts {
   /** The number of paths being pulled. */
   underWay: () => number
-  /** Called when files were placed but could not be recorded, for example because the home is full. */
+  /**
+   * Called when files were placed but could not be recorded, for example because the disk of the home directory is
+   * full.
+   */
   onUnrecorded: () => void
 }
 

@@ -43,7 +43,7 @@ export class Postponed extends Map<string, Failure> {
     return [...whys].sort(([, a], [, b]) => b.length - a.length)[0]?.[0]
   }
 
-  /** Undefined if no write has failed. */
+  /** `full` if any postponed write found its disk full; undefined if no write is postponed. */
   get cause(): 'full' | 'other' | undefined {
     if (this.size === 0) return undefined
     return this.values().some(({ code }) => code === 'DISK_FULL') ? 'full' : 'other'

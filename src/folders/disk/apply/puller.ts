@@ -77,7 +77,7 @@ export class Puller implements AsyncDisposable {
     return { files: files || others, bytes, why: this.#postponed.commonestReason, cause: this.#postponed.cause }
   }
 
-  /** True while the queue has a path that has not failed yet. */
+  /** True while the queue has a path that is not postponed after a failure. */
   get isBusy(): boolean {
     const { files, others } = this.#deps.index.missing
     return files + others > this.#postponed.size
@@ -234,7 +234,7 @@ export class Puller implements AsyncDisposable {
     return hasFreed && this.#postponed.retry(this.#postponed.failedWith('DISK_FULL'))
   }
 
-  /** Postpones the files that are still in use again, so that their new versions are not downloaded for each retry. */
+  /** Extends the wait of files that are still in use, so that their new versions are not downloaded for each retry. */
   async #checkInUse(): Promise<void> {
     const { inspector } = this.#deps
     const paths = this.#postponed.failedWith('FILE_IN_USE')

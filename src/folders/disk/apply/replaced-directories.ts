@@ -1,5 +1,6 @@
-// Moves the ignored files of a directory that another machine has moved and replaced (map/replaced-directories.ts). The local
-// directory stays and becomes the replacement, so there is only one attempt: later files in it belong to the replacement.
+// Moves the ignored files of a directory that another machine has moved and replaced (map/replaced-directories.ts). The
+// local directory stays at its path and then stands for the replacement. Each move is therefore tried only once: files
+// found there later may belong to the replacement.
 import type { Abortable } from '../../../base/abort.ts'
 import { evictedBy } from '../../../content/files/system/placeholders.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -18,9 +19,9 @@ interface Deps extends DiskParts {
 }
 
 interface Plan {
-  /** By the present paths of ignored entries. */
+  /** The target and stat of each ignored entry, by its present path. */
   moves: Map<string, { target: string; now: FileStat }>
-  /** The unshared directories that contain them, deepest first. */
+  /** The unshared directories that contain those entries, deepest first. */
   directories: string[]
 }
 
@@ -42,7 +43,10 @@ export class ReplacedDirectories {
     if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
   }
 
-  /** Call it before queued directories are written, which drops the versions that they had. */
+  /**
+   * Moves the ignored files. Call it before queued directories are applied: that overwrites their old version tags, by
+   * which their moves are found.
+   */
   async follow(options: Abortable): Promise<void> {
     const { index, exclusions, inspector, placer } = this.#deps
     if (!this.#hasReadQueue) for (const wanted of index.queuedWrites()) this.#note(wanted)
@@ -101,7 +105,7 @@ export class ReplacedDirectories {
     return plan.moves.size > size
   }
 
-  /** Removes the moves that succeed from the plan. */
+  /** Makes the planned moves, and removes emptied directories. Only the moves that failed remain in `moves`. */
   async #carryOut({ moves, directories }: Plan): Promise<void> {
     const { files, index, root } = this.#deps
     const tried = new Set<string>()

@@ -36,7 +36,7 @@ export function isSmall(wanted: Wanted): wanted is SmallWanted {
   return item?.type === 'file' && item.cid.code === codecs.raw && item.sizeBytes <= limits.inlineBytesMax
 }
 
-/** Returns the errors by path. If the fetch fails, it throws and writes no file. */
+/** Fetches and places the files, and returns the errors by path. If the fetch fails, it throws and writes no file. */
 export async function pullSmallFiles(
   { files, root, placer, state, store, storage, needFolder }: SmallFilesDeps,
   all: readonly SmallWanted[],
@@ -72,8 +72,8 @@ export async function pullSmallFiles(
 }
 
 /**
- * Fetches the contents, and stores them unless the disk is lean. Oversized blocks are not retained: the sender may have reported wrong
- * sizes, and a batch of large blocks would exhaust memory.
+ * Fetches the contents, and stores them unless the folder is lean. Oversized blocks are not retained: the sender may
+ * have reported wrong sizes, and a batch of large blocks would exhaust memory.
  */
 async function contentsOf(
   { state, store, storage }: Pick<SmallFilesDeps, 'state' | 'store' | 'storage'>,

@@ -33,7 +33,7 @@ export interface Placement extends Inspected {
   aside: Aside | undefined
   /** The temporary file has been renamed to the path. */
   isMoved: boolean
-  /** Where the file that was there has been moved. */
+  /** The absolute path to which the previous file was set aside. */
   asidePlace?: string
 }
 
@@ -122,7 +122,7 @@ export class Steps {
     return [{ entry }, { done: path, was: wanted }, ...(temporary?.aside ? [{ dropped: temporary.aside }] : [])]
   }
 
-  /** Renames a local file and its journals to an unused name that is not in the shared state. */
+  /** Renames a local file and its journals to a name that is unused on this disk. */
   async #putBeside(path: string, [first, ...rest]: readonly string[]): Promise<void> {
     const { files, root, clock, random } = this.#deps
     for (
@@ -204,8 +204,8 @@ export class Steps {
   }
 
   /**
-   * Replaces a file or link without a moment in which its path is vacant: the new one is moved to the place for the old one, and
-   * the two are exchanged. False, with nothing changed, where the disk cannot do that.
+   * Replaces a file or link without a moment in which its path is vacant: the new one is moved to where the old one
+   * will be set aside, and the two are exchanged. False, with nothing changed, where the disk cannot do that.
    */
   async #exchange(one: Placement, aside: Aside): Promise<boolean> {
     const { files, places } = this.#deps
@@ -232,7 +232,10 @@ export class Steps {
     }
   }
 
-  /** If the displaced file is not the inspected one, exchanges them back and throws FILE_CHANGED. */
+  /**
+   * Exchanges the staged file with the one at the path; false if the disk cannot. If the displaced file has changed
+   * since its inspection, exchanges them back and throws FILE_CHANGED.
+   */
   async #swapIn(one: Placement, aside: Aside, staged: string): Promise<boolean> {
     const { files, root } = this.#deps
     const place = root.at(one.path)
@@ -244,7 +247,7 @@ export class Steps {
     throw changedHere(one.path)
   }
 
-  /** A program may have opened the database and created journals since this batch was inspected. */
+  /** Throws FILE_CHANGED if a database's journals have changed since its inspection, as when a program opened it. */
   async #requireSameJournals({ path, journals }: Placement, { stat }: Aside): Promise<void> {
     const latest = (hasDatabaseSize(stat) && (await this.#deps.databases.journalsOf([path])).get(path)) || noJournals
     const { journal } = withJournal({ ...stat, journal: undefined }, latest)
@@ -273,7 +276,7 @@ export class Steps {
     }
   }
 
-  /** Returns the file's new absolute path. */
+  /** Sets the file aside, and returns its new absolute path. */
   async #setAside(one: Placement, aside: Aside): Promise<string> {
     const { files, places, root } = this.#deps
     const { path, journals } = one

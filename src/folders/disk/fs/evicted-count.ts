@@ -1,5 +1,5 @@
-// Counts the files whose content a cloud service has evicted from a directory, before it is shared. They appear as
-// placeholders without data or as iCloud's stub files. None of them is opened.
+// Counts the files whose content a cloud service has evicted from a directory, before the directory is shared. They
+// appear as placeholders without data or as iCloud's stub files. None of them is opened.
 import { join } from 'node:path'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -19,11 +19,11 @@ import { groupsOf } from '../scan/walk.ts'
 import { pathIn, statsAtOnce } from './inspector.ts'
 
 export interface EvictedCount {
-  /** The placeholders, which sharing downloads. */
+  /** The number of placeholders. Sharing the directory would download them. */
   files: number
   bytes: number
   stubs: number
-  /** The search ended early. */
+  /** True if the search reached its time limit, so that the counts may be too low. */
   isPartial: boolean
 }
 

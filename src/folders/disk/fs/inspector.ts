@@ -26,7 +26,7 @@ export interface Inspected {
   isMount: boolean
   /** The path is occupied by a different name that this file system treats as equal. */
   isTaken: boolean
-  /** Undefined if the parent is missing or not a directory, such as a symbolic link. */
+  /** The parent's stat. Undefined if the parent is missing or not a directory, such as a symbolic link. */
   parent: FileStat | undefined
   volume: Capabilities
   /** Its journals, if it is a database. */

@@ -1,5 +1,5 @@
-// Verifies that a folder's root directory is the one that was opened. Otherwise an unmounted disk would look like the deletion of all
-// its files.
+// Verifies that a folder's root directory is the one that was opened, or a copy of it. Otherwise an unmounted disk
+// would look like the deletion of all its files.
 
 import { dirname, join, sep } from 'node:path'
 import * as syncAdvice from '../../../advice/sync.ts'

@@ -97,7 +97,7 @@ export class TreeCopy {
       if (!stats.isSymbolicLink()) await inheritAttributes(source, target).catch(() => {})
       if (stats.isFile()) await fs.utimes(target, stats.atimeMs / 1_000, stats.mtimeMs / 1_000)
     } catch (error) {
-      // It was deleted meanwhile, which the next pass sees.
+      // The source was deleted meanwhile, which the next pass sees.
       if (!(await describe(source))) return true
       throw diskError(error, 'copy', source)
     }

@@ -1,5 +1,5 @@
-// The file system port of the sync engine; sim/folders/memory-files.ts simulates it. Calls take absolute paths and follow no symbolic
-// links. A file is only ever moved to a vacant path.
+// The file system port of the sync engine; sim/folders/memory-files.ts simulates it. Calls take absolute paths and
+// follow no symbolic links. `move` and `moveAll` never overwrite a file.
 
 import { constants } from 'node:fs'
 import type { CID } from 'multiformats/cid'
@@ -77,7 +77,7 @@ export interface FileStat {
   changedMs: number
   /** The device number of its file system. */
   device: number
-  /** A hint only: not every disk keeps it. */
+  /** The inode number. It is only a hint, since not every disk keeps it stable. */
   inode?: FileId | undefined
   /** The birth time of a file, if available. Index entries written by older versions have none, or an upper bound. */
   bornMs?: number | undefined
@@ -94,7 +94,7 @@ export interface FileStat {
 }
 
 export interface OpenFile extends AsyncDisposable {
-  /** Fewer bytes where the file ends. */
+  /** Returns fewer than `length` bytes at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>
 }
 
@@ -178,7 +178,7 @@ export interface UserFiles {
   watch(folder: string, onChange: (path: string | undefined) => void, fail: (error: Error) => void): Watcher
 }
 
-/** Fewer paths are not worth a call to a worker thread. */
+/** From this many paths on, `statAll` is worth a call to a worker thread. */
 const manyPaths = 16
 
 const errorOf = (error: unknown) => error as Error
@@ -319,7 +319,10 @@ async function renameOnOneDisk(from: string, to: string): Promise<boolean> {
   }
 }
 
-/** A directory keeps its set-group-ID and sticky bits, which decide who owns and may delete the files in it on this machine. */
+/**
+ * Sets the mode and time. A directory keeps its set-group-ID and sticky bits, which decide who owns and may delete the
+ * files in it on this machine.
+ */
 async function setKeepingBits(path: string, { mode, mtimeMs }: Attributes): Promise<void> {
   const stats = await describe(path)
   const kept = stats?.isDirectory() ? stats.mode & 0o7000 : 0

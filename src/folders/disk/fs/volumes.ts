@@ -1,4 +1,5 @@
-// The file systems of a folder: that of its root, and those mounted inside it. Each is probed once while it stays mounted.
+// The file systems of a folder: that of its root, and those mounted inside it. A successful probe of a file system's
+// capabilities is cached while it stays mounted.
 
 import type { Clock } from '../../../base/clock.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'

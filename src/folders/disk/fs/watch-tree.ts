@@ -120,7 +120,7 @@ class WatchedTree implements Watcher {
 
   #watch(path: string): Watched {
     const below = new Map<string, Watched>()
-    // Before watching, so that a directory that is replaced in between does not count as watched.
+    // Read the identity before watching, so that a directory that is replaced in between does not count as watched.
     const identity = identityOf(join(this.#root, path))
     const watcher = watch(join(this.#root, path), (event, name) => {
       countEvent()

@@ -36,7 +36,7 @@ interface Walk extends Abortable {
   closed: FileIndex
   /** The index from before the folder was closed describes this very directory. */
   isSameRoot: boolean
-  /** Set if the user has said that the folder is here now. */
+  /** The move that brought the folder to this directory, if any. */
   relocation: Relocation | undefined
 }
 
@@ -96,7 +96,7 @@ export class Baseline {
     return this.#deps.table.get(pendingKey(this.#options.id))
   }
 
-  /** Returns true if everything in the directory is held or left out. */
+  /** Compares a directory recursively. Returns true if everything in it is held or excluded. */
   async #walk(directory: string, walk: Walk): Promise<boolean> {
     const { files, root, inspector, exclusions, index, held } = this.#deps
     // The scan reports directories that cannot be read.
@@ -157,7 +157,7 @@ export class Baseline {
     if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [entry]
     if (fate.is === 'deleted')
       return isAllHeld && !this.#wasMovedHere(fate.version, walk) ? this.#hold(found, 'deleted') : []
-    // The file has moved with its folder, and the version that replaces it here keeps it in the history.
+    // The file has only moved with its folder. It may be replaced, since the history still has its content.
     const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
     if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [entry]
     return await this.#displace(found, 'outdated')

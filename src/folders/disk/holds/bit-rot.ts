@@ -1,5 +1,6 @@
-// Distinguishes bit rot from edits. A write changes the ctime, unless it goes through a memory map to a page that is already dirty. Any
-// other content change without a new ctime is suspect: it becomes a version that is not current, and the file is held.
+// Distinguishes bit rot from edits. A write changes the ctime, unless it goes through a memory map to a page that is
+// already dirty. Any other content change without a new ctime is suspect: the new content becomes a version that is not
+// current, and the file is held.
 
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { Edit, Item } from '../../types.ts'

@@ -37,9 +37,9 @@ export class CrashDamage {
   #hasCrashed = false
   /** When each directory, or one below it, was last written to. */
   readonly #recent = new Map<string, number>()
-  /** The last write to a directory that is not in `#recent`. */
+  /** The time of the last write to a directory that is not in `#recent`. */
   #unlistedAtMs = Number.NEGATIVE_INFINITY
-  /** The mount of the root at the start, or when the disk came back. */
+  /** The mount ID of the root's disk at startup, or when the disk came back. */
   #mount: string | undefined
 
   constructor(deps: CrashDamageDeps) {
@@ -54,7 +54,7 @@ export class CrashDamage {
     return this.#hasCrashed
   }
 
-  /** What to record with the files that have just been written to these directories. */
+  /** The index change to write together with the files that have just been written to these directories. */
   written(directories: Iterable<string>): IndexChange {
     const atMs = this.#deps.clock.nowMs()
     const isRecent = (timeMs: number): boolean => atMs - timeMs <= diskLimits.writtenBackMs
@@ -143,7 +143,7 @@ export class CrashDamage {
     return wanted || !entry ? [there] : [there, { wanted: { path, item: entry.item, tag: entry.tag } }]
   }
 
-  /** True if a file has the time of a received one, and only its beginning or nothing but zeros. */
+  /** True if a received file still has its indexed modification time, but is truncated or all zeros. */
   async isRemnantOf({ path, item, stat, receivedAtMs }: IndexEntry, now: FileStat): Promise<boolean> {
     if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== stat.mtimeMs) return false
     const place = this.#deps.root.at(path)
@@ -157,7 +157,7 @@ export class CrashDamage {
     // An edit gives a file a later time, but a coarse clock shows that only after a tick.
     const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= receivedAtMs
     if (!now || item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
-    // A file system check may stamp a file that it truncates.
+    // A file system check may update the time of a file that it truncates.
     if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
     const keptTime = now.mtimeMs === stat.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
     if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
@@ -191,8 +191,9 @@ export class CrashDamage {
   }
 
   /**
-   * `isRemnant` for a file that differs from the written content. A lean disk must fetch that content, so it tries local checks first.
-   * If the content is unavailable, the file counts as edited: that loses nothing and blocks no other change.
+   * `isRemnant` for a file that differs from the written content. A lean folder must fetch that content, so it tries
+   * local checks first. If the content is unavailable, the file counts as edited: that loses nothing and blocks no
+   * other change.
    */
   async #isRemnantAt(
     path: string,

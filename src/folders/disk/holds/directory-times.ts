@@ -1,5 +1,5 @@
-// Records the ctimes of the directories with the latest deletions. No program can set a ctime back, so an earlier one shows that the
-// disk was rolled back to a snapshot, even if that only restored deleted files.
+// Records the ctimes of the directories with the latest deletions. No program can set a ctime back, so an earlier one
+// shows that the disk was rolled back to a file system snapshot, even if that only restored deleted files.
 import type { Clock } from '../../../base/clock.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 import type { Root } from '../fs/root.ts'

@@ -101,7 +101,7 @@ export class HeldFiles {
   }
 }
 
-/** Matches no real file. */
+/** A stat that matches no real file, so that the next scan reads the path. */
 export const unmatchedStat = { sizeBytes: 0, mode: 0, mtimeMs: 0, fingerprint: '', changedMs: 0, device: 0 }
 
 /** True if an item, or its absence, is known to be what was held. Pure. */

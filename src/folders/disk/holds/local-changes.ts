@@ -1,5 +1,5 @@
-// What was changed on a receive-only disk. Other machines do not get these changes; they are reported, and can be reverted.
-// Held files are reverted in the same way.
+// Tracks local changes in a receive-only folder. Other machines do not get these changes; they are reported, and can be
+// reverted. Held files are reverted in the same way.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Turns } from '../../../base/turns.ts'

@@ -1,6 +1,7 @@
-// Notices that a folder's disk is older than this machine's index of it, as after a restore from a snapshot or a backup. What
-// differs is then held instead of shared. The evidence is a time that no edit can produce: deleting or replacing a file gives its
-// directory a new time, and changing it gives it a new change time. A single file that was copied back is an ordinary edit.
+// Notices that a folder's disk is older than this machine's index of it, as after a restore from a file system snapshot
+// or a backup. What differs is then held instead of shared. The evidence is a time that no edit can produce: deleting
+// or replacing a file gives its directory a new time, and changing it gives it a new change time. A single file that
+// was copied back is an ordinary edit.
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import type { Log } from '../../../base/log.ts'
@@ -45,7 +46,7 @@ export class RollbackDetector {
   readonly #deps: RollbackDetectorDeps
   readonly #times: DirectoryTimes
   readonly #mark: SelectionMark
-  /** The top directory before this program wrote to it. */
+  /** The top directory's stat and names before potluck wrote to it. */
   #top: { stat: FileStat; names: Promise<ReadonlySet<string> | undefined> } | undefined
   /** True during a full scan. Only scans look for a rollback, since changes that the watcher reports are live edits. */
   #isScanning = true
@@ -95,7 +96,7 @@ export class RollbackDetector {
     this.#replaced.clear()
   }
 
-  /** Records the deletions that have just been received, which the next scan may be too late for. */
+  /** Records the ctimes of directories after remote deletions, since a rollback may come before the next scan. */
   async afterWriting(): Promise<void> {
     if (!this.#isScanning) await this.#times.save({ dropsOthers: false })
   }
@@ -129,7 +130,10 @@ export class RollbackDetector {
     })
   }
 
-  /** Queues files again that were removed by a deselection of which this home has no record. Returns the other changes. */
+  /**
+   * Queues missing files to be written again if a deselection that the index has lost removed them (selection/mark.ts).
+   * Returns the other changes.
+   */
   async #withoutDeselected(differing: readonly Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited: Read[] = []
     for (const one of differing) {

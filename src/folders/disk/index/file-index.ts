@@ -165,7 +165,7 @@ export class FileIndex {
     return value ? latestStubRows.decode(value).latestStubMs : 0
   }
 
-  /** When files were last written here, as long as the disk may still be holding them in a cache. */
+  /** When and where received files were last written. Cleared by a full scan once they must have reached the disk. */
   get lastWrite(): LastWrite | undefined {
     const value = this.#table.get(`${this.#prefix}last-write`)
     return value && lastWriteRows.decode(value)
@@ -209,7 +209,7 @@ export class FileIndex {
     return value ? selectionRows.decode(value) : { only: undefined, tracked: undefined, hasUntrackedRows: false }
   }
 
-  /** The shared ignore files as they were last read. Only a lean disk saves them. */
+  /** The shared ignore files as they were last read. Only a lean folder saves them. */
   get ruleFiles(): readonly SavedRuleFile[] {
     const value = this.#table.get(`${this.#prefix}rule-files`)
     return value ? ruleFilesRows.decode(value) : []

@@ -50,13 +50,16 @@ const losses = list('list of losses', word<Loss>('loss', [...unsentKinds, ...una
 /** The state of a path when it was last scanned or written. */
 export interface IndexEntry {
   path: string
-  /** Its version in the shared state; undefined for a directory that could not be removed, or was only created as a parent. */
+  /**
+   * The tag (map/tags.ts) of its version in the shared state; undefined for a directory that could not be removed, or
+   * was only created as a parent.
+   */
   tag: string | undefined
   item: Item
   stat: FileStat
   /** True for a mount point. */
   isMount: boolean
-  /** When this program wrote it; undefined for a user's own file. */
+  /** When potluck wrote the file; undefined if it was created or edited locally. */
   receivedAtMs?: number | undefined
   losses?: readonly Loss[] | undefined
   /** It was open for writing, or had just changed, when it was last read. */
@@ -69,12 +72,12 @@ const aside = row('replaced file', {
   path: text('path', any),
   tag: maybe(text('tag', any)),
   stat,
-  /** The folder's state when it was replaced. */
+  /** The root of the folder's state when the file was replaced. */
   root: text('state', any),
   atMs: count('time'),
   /** The shared content that it had; undefined in rows from before this field existed. */
   cid: maybe(cid('CID')),
-  /** Its time in the folder, which a rename keeps. */
+  /** The file's modification time in the folder, which a rename keeps. */
   mtimeMs: maybe(integer('time')),
 })
 export type Aside = TypeOf<typeof aside>
@@ -140,7 +143,7 @@ export const latestStubRows = message(row('row', { latestStubMs: time }), { refu
 const selection = row('row', { only: paths, tracked: paths, hasUntrackedRows: flag })
 export const selectionRows = message(selection, { refuse: invalid })
 
-/** Present while the store may have no copies of the files; their total size. */
+/** The total size of the folder's files. The row exists only while the store may lack copies of them. */
 export const leanRows = message(row('row', { bytes: count('size') }), { refuse: invalid })
 const ruleFile = row('ignore file', { cid: cid('CID'), content: bytes('content', any) })
 export const ruleFilesRows = message(list('list of ignore files', ruleFile, any), { refuse: invalid })

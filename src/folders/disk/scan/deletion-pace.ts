@@ -10,7 +10,10 @@ export const settleLimits = {
   /** A run of deletions ends after a pause of `fewMs`, or of `manyMs` if it has `massPaths` or more paths. */
   fewMs: 1_500,
   manyMs: 3_000,
-  /** That pause grows with the number of paths, since a large deletion may stall, and with the longest gap so far. */
+  /**
+   * The pause that ends a run grows, up to `pauseMostMs`, with the number of paths, since a large deletion may stall,
+   * and with the longest gap so far.
+   */
   msPerPath: 0.5,
   gapFactor: 4,
   pauseMostMs: 15_000,

@@ -22,17 +22,20 @@ interface DeletionsDeps {
 }
 
 export class Deletions {
-  /** Counts the delays that have ended. */
+  /** Increases with each reset, so that callers can detect the end of a delay. */
   runs = 0
   readonly #deps: DeletionsDeps
   #pace = new DeletionPace()
   readonly #delayed = new Set<string>()
   /** Ignored paths that the watcher has named during the current delay. */
   readonly #ignored = new Set<string>()
-  /** New paths during the current delay. */
+  /** The number of paths added during the current delay. */
   #additions = 0
   #isSharing = false
-  /** The latest series of deletions that were shared at once. On a slow disk, a move begins with those. */
+  /**
+   * The latest series of deletions that were shared at once. On a slow disk, the first deletions of a move of the whole
+   * folder come too slowly to be delayed.
+   */
   #early: IndexEntry[] = []
 
   constructor(deps: DeletionsDeps) {

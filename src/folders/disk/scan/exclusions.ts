@@ -1,6 +1,6 @@
-// What is not part of a shared folder: this peer's home, set-aside files, git's lock files, and whatever an ignore file names, on
-// this disk or in the shared state. Changes there are not reported, and remote changes are not written there.
-// The same holds for the unselected paths of a partial disk.
+// What is not part of a shared folder: this peer's home directory, set-aside files, git's lock files, and whatever an
+// ignore file names, on this disk or in the shared state. Changes there are not reported, and remote changes are not
+// written there. The same holds for unselected paths, if this machine keeps only part of the folder.
 
 import { dirname, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
@@ -37,7 +37,7 @@ export interface ExclusionsDeps {
   table: Table
   shared: SharedLookup | undefined
   skipsSystemFiles: boolean | undefined
-  /** Absolute path of this peer's home. */
+  /** Absolute path of this peer's home directory. */
   home: string
   /** The lock of the scanner and the puller. New rules take effect under it, so never in the middle of a batch. */
   turns: Turns
@@ -46,7 +46,9 @@ export interface ExclusionsDeps {
   expectDeletions: () => () => boolean
 }
 
-/** Matches the additional homes that `potluck setup` creates beside the default one, for a friend's copies. */
+/**
+ * Matches the additional home directories that `potluck setup` creates beside the default one, for a friend's copies.
+ */
 const secondHome = /(^|\/)\.potluck-friend\d*(\/|$)/
 
 export class Exclusions {
@@ -134,7 +136,10 @@ export class Exclusions {
     return true
   }
 
-  /** Keeps paths that could not follow their directory to `origin` ignored, if the next rules match only there. */
+  /**
+   * Records ignored paths that could not be moved with their directory, if a rule matches their target (`origin`). They
+   * then stay ignored if the next change of the rules stops matching their present paths.
+   */
   async keepLeftBehind(all: readonly MovedPath[]): Promise<void> {
     if (this.#moved.mayApply)
       await this.#moved.update(all.filter(({ origin, isFolder }) => this.#ignores(origin, isFolder)))

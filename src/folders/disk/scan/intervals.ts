@@ -6,7 +6,7 @@ import { diskLimits } from '../limits.ts'
 
 export interface ScanCost {
   files: number
-  /** Spent on listing and `stat`, without reading changed files. */
+  /** The time spent on listing and `stat`, without reading changed files. */
   tookMs: number
 }
 
@@ -15,7 +15,7 @@ export type WatcherCoverage = 'full' | 'partial' | 'none'
 
 const leastPauseMs = { full: diskLimits.scanWatchedMs, partial: folderLimits.rootMs, none: diskLimits.scanMs }
 
-/** Scans of a quiet folder take a thousandth of the time. */
+/** The pause after a scan of a folder without events, in multiples of the scan's duration. */
 const quietPauseFactor = 1_000
 
 /** The time from the end of one scan to the start of the next. */

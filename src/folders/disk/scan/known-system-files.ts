@@ -15,7 +15,7 @@ export class KnownSystemFiles {
   readonly #all = new SystemFiles('')
   /** The `keyOf` of every system file that has been in the index since the start. */
   readonly #keys = new Set<string>()
-  /** New paths that are not indexed yet. */
+  /** The new paths of renamed system files, until they are indexed. */
   readonly #renamed = new Set<string>()
   #loaded: Promise<void> | undefined
 

@@ -19,7 +19,7 @@ export interface LateMove {
 
 interface Addition {
   path: string
-  /** Negative infinity once it has been claimed. */
+  /** The monotonic time of the addition; negative infinity once it has been matched with a deletion. */
   atMs: number
   mtimeMs: number
 }
@@ -43,7 +43,10 @@ export class LateMoves {
     this.#votes = new Lru(diskLimits.originsKept)
   }
 
-  /** `edits` begins with one edit for each of `edited`. Sets `from` of new directories, and returns the moves to earlier additions. */
+  /**
+   * Matches deletions with added paths. Sets `from` on the additions in `edits`, and returns the moves to paths that
+   * were added earlier. `edits` must begin with one edit for each of `edited`.
+   */
   link(edited: readonly Read[], edits: readonly Edit[]): LateMove[] {
     const atMs = this.#deps.clock.monotonicMs()
     const linked = new Map(edits.flatMap(({ path, from }) => (from ? [[from.path, path]] : [])))
@@ -79,8 +82,9 @@ export class LateMoves {
   }
 
   /**
-   * The files of deleted directories that were mostly copied, perhaps with new times as by `cp -r`. A few equal files prove no move,
-   * since unrelated projects have them too. Nor does a branch of git that equals its remote one.
+   * The files of deleted directories that were mostly copied, perhaps with new times as by `cp -r`. A few equal files
+   * prove no move, since unrelated projects have them too. Git's refs are skipped, since a branch often equals its
+   * remote branch.
    */
   #inCopiedDirectories(gone: readonly Inspected[], linked: ReadonlyMap<string, string>): Set<Inspected> {
     const tops = new Set(gone.flatMap(({ path, parent }) => (parent ? path : [])))
@@ -143,7 +147,7 @@ export class LateMoves {
 /** A copy that is older than this does not count as a move, even if constant changes keep `expire` from dropping it. */
 const copyMostMs = 600_000
 
-/** The additions that are remembered for one name and content. With more, the right one may have been dropped. */
+/** The most additions that are remembered for one name and content. A full list may have lost the real copy. */
 const namesakesMax = 32
 
 /** The number of names that two paths have in common at their ends. */

@@ -38,12 +38,15 @@ interface ReadingDeps {
 
 export interface Read {
   inspected: Inspected
-  /** Undefined: nothing that can be shared is there. */
+  /** The item at the path; undefined if the path is vacant or has a special file. */
   item: Item | undefined
   unsent: readonly Loss[]
 }
 
-/** `busy`: paths that changed meanwhile. Unreadable ones are reported, and are in neither list. */
+/**
+ * Reads the paths. `busy` lists those that changed meanwhile or are locked databases. Unreadable paths are reported,
+ * and are in neither list.
+ */
 export async function readChanged(
   deps: ReadingDeps,
   all: readonly Inspected[],
@@ -86,7 +89,7 @@ export async function readChanged(
   return { read: await withEarlyDates(deps, read, { signal }), busy }
 }
 
-/** Dates before 1970 become 1970 while the state cannot store them. A later scan shares them. */
+/** Dates before 1970 become 1970 while the state cannot store them. A later scan shares the real dates. */
 async function withEarlyDates({ state, mode }: ReadingDeps, all: Read[], options: Abortable): Promise<Read[]> {
   const isEarly = ({ inspected, item }: Read): boolean =>
     item?.type === 'file' && item.mtimeMs <= 0 && inspected.now!.mtimeMs < 0

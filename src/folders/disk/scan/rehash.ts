@@ -25,7 +25,8 @@ const filesAtOnce = 200
 export class Rehash {
   readonly #deps: RehashDeps
   /**
-   * Set at startup unless `isDoneForBatch`, so that a machine which is always off at the scheduled times rehashes too.
+   * True while a slice is due even on an idle peer. Set at startup unless the index is empty or `isDoneForBatch`, so
+   * that a machine which is always off at the scheduled times rehashes too.
    */
   isOverdue: boolean
   /** The end of the last pass, if not stored yet. Storing every short pass would cost each folder a periodic write. */
@@ -58,14 +59,14 @@ export class Rehash {
     this.#unstoredAtMs = undefined
   }
 
-  /** The next slice of the current pass. */
+  /** Rehashes the next slice of the current pass. */
   async slice(options: Abortable): Promise<void> {
     const { index, clock } = this.#deps
     await this.#check(index.rehash.after, clock.monotonicMs() + diskLimits.rehashSliceMs, options)
     this.isOverdue = false
   }
 
-  /** A whole pass from the start. */
+  /** Rehashes the whole folder from the start. */
   async all(options: Abortable): Promise<void> {
     await this.#check(undefined, Number.POSITIVE_INFINITY, options)
   }

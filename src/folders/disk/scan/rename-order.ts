@@ -16,13 +16,17 @@ interface Deps {
   root: Root
 }
 
-/** A rename keeps the size and time of a file on every disk, and its inode on most. */
+/**
+ * The keys that match a renamed file. A rename keeps the size and time of a file on every disk, and its inode on most.
+ */
 const keysOf = (stat: FileStat): string[] => [inodeKey(stat), `${stat.sizeBytes} ${stat.mtimeMs}`]
 
-/** The paths of a list belong in one batch. `parts` are the batches of one rename. */
+/** A single path, a list of paths that belong in one batch, or the batches (`parts`) of one large rename. */
 type Ordered = string | string[] | { parts: Iterable<string[]> }
 
-/** Yields the paths so that the old path of a rename never comes after its new path. */
+/**
+ * Yields the paths so that the old path of a rename does not come after its new path, up to `renamedPathsMax` paths.
+ */
 export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | string[]): AsyncGenerator<Ordered> {
   const [gone, added]: [string[], string[]] = [[], []]
   const indexed = new Map<string, FileStat>()
@@ -69,8 +73,9 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
 }
 
 /**
- * Holds back the paths at which one directory has replaced another, since they may be part of a rename. The changed paths
- * after them are held too: a moved directory may have brought an ignored file to one, which must not be read before the move is known.
+ * Holds back the paths at which one directory has replaced another, since they may be part of a rename. The changed
+ * paths after them are held back too: one of them may now have an ignored file of the moved directory, and that file
+ * must not be read before the move is known.
  */
 class Replacements {
   readonly #held: string[] = []
@@ -84,7 +89,10 @@ class Replacements {
     return this.#involved.size > 0
   }
 
-  /** False if the directories were only made again, as by restoring a backup. */
+  /**
+   * True if a replaced or replacing directory was moved. False if the directories were only made again, as by restoring
+   * a backup.
+   */
   get hasMove(): boolean {
     return this.#involved.values().some((one) => this.#left.has(one) && this.#come.has(one))
   }

@@ -1,12 +1,14 @@
 // Divides a rename that is too large for one change into parts. Each part has both the old and the new paths of its
-// files, so no state lacks a file. Of the remaining parts, only the paths are kept in memory. Pure.
+// files, so that the files never appear deleted in between. Of the remaining parts, only the paths are kept in memory.
+// Pure.
 import { pathIn } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { nameOf, parentOf } from '../index/file-index.ts'
 import { inodeKey } from './renames.ts'
 
 /**
- * The keys that match a renamed file. Without stable inodes the second applies; the time in the first avoids errors.
+ * The keys that match a renamed file. The second is for disks without stable inodes. The first includes the
+ * modification time, so that a reused inode number does not match.
  */
 function keysOf(path: string, stat: FileStat): string[] {
   if (stat.kind === 'folder') return []
@@ -30,7 +32,8 @@ export class RenameParts {
   }
 
   /**
-   * Returns the new paths of vanished ones, and removes them from `unmatched`. A directory must follow its contents.
+   * Returns the new paths of vanished ones, and removes them from `unmatched`. In `gone`, a directory must come after
+   * its contents.
    */
   take(gone: readonly (readonly [path: string, stat: FileStat | undefined])[]): string[] {
     const [taken, rest]: [string[], string[]] = [[], []]

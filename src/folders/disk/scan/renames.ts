@@ -1,5 +1,5 @@
-// Decides which path a file or directory was renamed from, so that its versions follow it. An inode number alone proves nothing:
-// file systems give it to the next new file.
+// Decides which path a file or directory was renamed from, so that its versions follow it. An inode number alone proves
+// nothing: file systems give a deleted file's number to the next new file.
 
 import { Lru } from '../../../base/lru.ts'
 import { isRounded, mayBeSameId } from '../../../content/files/system/file-id.ts'

@@ -1,4 +1,5 @@
-// What a scan tells the map about directories whose paths are used again (map/replaced-directories.ts).
+// Detects in a scan that one directory has replaced another, and finds the directory to which a new path was added. The
+// map needs both to move additions with their directory (map/replaced-directories.ts).
 import type { TaggedPath } from '../../types.ts'
 import { type FileIndex, parentOf } from '../index/file-index.ts'
 import type { Read } from './read-items.ts'
@@ -14,7 +15,10 @@ export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string
   return replaced.intersection(new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path])))
 }
 
-/** Returns a lookup of a new path's `Edit.within`. It finds nothing below an indexed directory that is in `read` itself. */
+/**
+ * Returns a lookup of a new path's `Edit.within`. That is its nearest ancestor with a version tag, or undefined if the
+ * search first meets an indexed directory that is among the changed paths in `read`.
+ */
 export function enclosingDirectories(
   index: FileIndex,
   read: readonly Read[],

@@ -21,7 +21,8 @@ export function replacedBy(
   for (const { inspected, item } of edited) {
     const { path, entry } = inspected
     if (!item || item.type === 'folder') continue
-    // Git has moved loose refs into this file. With both forms in the state, its repair would see conflicts that do not exist.
+    // Git has moved loose refs into this file. With both forms in the state, potluck's repair of git repositories would
+    // see conflicts that do not exist.
     if (nameOf(path) === 'packed-refs') ended.add(pathIn(parentOf(path), 'refs'))
     if (entry?.item.type === 'folder') ended.add(path)
     else if (!entry && !renamed.has(path)) added.set(parentOf(path), (added.get(parentOf(path)) ?? 0) + 1)

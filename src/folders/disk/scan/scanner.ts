@@ -36,7 +36,7 @@ import { groupsOf, hasOtherInode, Walk, type WalkOptions } from './walk.ts'
 
 export interface ScannerDeps extends DiskParts {
   origins: Origins
-  /** The paths that the watcher has reported since the current pass took its own. */
+  /** The paths that the watcher has reported since the current pass emptied its queue. */
   queued: () => ReadonlySet<string>
   /** Called when a damaged file must be written again. */
   onDamaged: (path: string) => void
@@ -53,9 +53,9 @@ export class Scanner {
   readonly again = new Map<string, 'busy' | 'racy'>()
   /** One of the paths that wait for a member's upgrade. */
   #awaitingUpgrade: string | undefined
-  /** Edits given to the state so far. */
+  /** The number of edits given to the state so far. */
   reported = 0
-  /** Changed paths that are being read now. */
+  /** The number of changed paths that are being read now. */
   #reading = 0
   /** The total time spent waiting and reading. */
   #readMs = 0
@@ -66,7 +66,7 @@ export class Scanner {
     this.#lateMoves = new LateMoves(deps)
   }
 
-  /** Changes that have been noticed and are not in the folder yet. */
+  /** The number of changes that have been noticed and are not in the folder yet. */
   get pending(): number {
     const busy = this.again.values().reduce((sum, why) => sum + Number(why === 'busy'), 0)
     return busy + Math.max(this.#reading, this.#deps.deletions.delayed.size)
@@ -186,7 +186,7 @@ export class Scanner {
     })
   }
 
-  /** Returns the number of bytes read. */
+  /** Reads and reports a batch of paths. Returns the total size of the changed files that were ready to be read. */
   async #processBatch(paths: string[], { signal }: Abortable): Promise<number> {
     const { root, clock, origins } = this.#deps
     await root.require()
@@ -370,9 +370,7 @@ export class Scanner {
     return await deletions.screen(edited, renamed, () => this.#isQueuedMissing(read))
   }
 
-  /**
-   * Writes to the index, in several commits for a large rename. A crash between them only makes a scan repeat edits.
-   */
+  /** Writes to the index, in parts for a large rename. A crash between them only makes a scan repeat edits. */
   async #record(changes: readonly IndexChange[]): Promise<void> {
     const areIndependent = changes.every(
       (change) => 'entry' in change || 'forget' in change || 'directoryTimes' in change,
@@ -381,14 +379,14 @@ export class Scanner {
       await this.#deps.index.write(some)
   }
 
-  /** The replaced directories that need new versions. A shared parent stays, with the contents that this disk lacks. */
+  /** The replaced directories that need new versions: not partly selected ones, whose other contents have stayed. */
   #replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
     const { mode, exclusions } = this.#deps
     const all = mode === 'receive' ? [] : [...replacedAmong(read, renamed)]
     return new Set(all.filter((path) => exclusions.tracked.relation(path) === 'selected'))
   }
 
-  /** One edit for each path, in order, followed by the deletions of the old names of shared parents. */
+  /** One edit for each path, in order, followed by the deletions of the old names of partly selected directories. */
   #editsOf(
     edited: readonly Read[],
     { read, renamed, replaced }: { read: Read[]; renamed: ReadonlyMap<string, Origin>; replaced: ReadonlySet<string> },
@@ -449,7 +447,7 @@ export class Scanner {
     return entry?.item.type === 'folder' && this.#deps.exclusions.tracked.relation(path) === 'ancestor'
   }
 
-  /** Forgets a shared parent that was deleted here, and queues it to be made again. */
+  /** Drops a locally deleted, partly selected directory from the index. A two-way folder queues it to be made again. */
   #withoutSharedParent({ path, entry }: Inspected): IndexChange[] {
     const { mode, index, exclusions } = this.#deps
     if (mode !== 'both' || index.wanted(path) || entry?.tag === undefined || !exclusions.selected.has(path))

@@ -1,5 +1,6 @@
-// Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A scan of a large
-// folder takes minutes, so it regularly makes way for watched changes and does not hold up the puller.
+// Decides what is checked for local changes: the paths that the watcher names, and everything when a scan is due. A
+// scan of a large folder takes minutes, so it regularly makes way for watched changes and usually lets the puller write
+// meanwhile.
 
 import type { Activity } from '../../../base/activity.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -37,7 +38,7 @@ export class ScanScheduler {
    * maps.
    */
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
-  /** The watcher's events before the last scan began. */
+  /** The number of watcher events before the last scan began. */
   #watchedEvents = 0
   #mayWriteEarly = false
   #restarts = 0

@@ -33,7 +33,9 @@ const recentMs = 600_000
 interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
   /** When it was first seen. */
   atMs: number
-  /** The size of its file, or else the name. Undefined if an earlier run has seen the stub. */
+  /**
+   * The size of the evicted file, or its name if the size is unknown. Undefined if an earlier run has seen the stub.
+   */
   clue: number | string | undefined
 }
 
@@ -133,8 +135,9 @@ export class Stubs {
   }
 
   /**
-   * Indexes evicted files at their new paths, once the folder has moved them to where their stubs are. Without an entry there, deleting
-   * the stub would only let the queued file be written. Call it before queued removals are applied.
+   * Indexes evicted files at their new paths, once the folder has moved them to where their stubs are. Without an index
+   * entry there, deleting the stub would bring the file back instead of deleting it from the folder. Call it before
+   * queued removals are applied.
    */
   async follow(): Promise<void> {
     const { index, reports, turns } = this.#deps

@@ -153,7 +153,7 @@ export class Walk {
     for (const indexed of gone) if (!exclusions.has(indexed.path, indexed.isFolder)) yield* this.#allIndexed(indexed)
   }
 
-  /** Undefined if the directory cannot be listed. */
+  /** The names in a directory; undefined if it cannot be listed. */
   async #namesIn(folder: string): Promise<Set<string> | undefined> {
     const { files, root, inspector } = this.#deps
     const listed = await inspector.list(folder).catch((error: unknown) => {

@@ -1,6 +1,7 @@
 // Changes the selection, the part of a folder that this machine keeps. Deselected paths stay tracked, so that local
-// changes to them are still reported, until other machines have proven copies. The puller then removes their files
-// with the same safeguards as remotely deleted ones. Tracking stops only when no file is left.
+// changes to them are still reported, until other machines have proven copies. The puller then removes their files with
+// the same safeguards as remotely deleted ones. Tracking stops when only files that cannot be shared are left. A
+// send-only folder removes no files.
 import { Breaks } from '../../../base/breaks.ts'
 import type { StepResult } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
@@ -45,7 +46,7 @@ interface DeselectionDeps extends DiskParts {
 
 export class Deselection {
   readonly #deps: DeselectionDeps
-  /** A state that includes every reported change of a deselected file. */
+  /** The root of a state that includes every reported change of a deselected file. */
   #root: string | undefined
   /** Whether the files have been given to the puller since `#root` was taken. */
   #isListed = false

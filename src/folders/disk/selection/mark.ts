@@ -1,6 +1,6 @@
 // Records a folder's selection (the paths that this machine keeps) in an extended attribute of its top directory. If
-// the home is rolled back to before a deselection, the files that potluck removed would otherwise count as deleted by
-// the user, and be deleted on every machine.
+// the peer's home directory is rolled back to before a deselection, the files that potluck removed would otherwise
+// count as deleted by the user, and be deleted on every machine.
 import type { FolderMode } from '../../types.ts'
 import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
@@ -26,7 +26,7 @@ export class SelectionMark {
     this.#deps = deps
   }
 
-  /** True during the first scan if the attribute's selection differs from the home's, and does not select the path. */
+  /** True during the first scan if the attribute's selection differs from the index's, and does not select the path. */
   async excluded(path: string): Promise<boolean> {
     if (this.#isScanned) return false
     const { text, selection } = await this.#read()

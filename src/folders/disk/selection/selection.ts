@@ -4,10 +4,10 @@ import { limits } from '../../../core/limits.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { originalOf } from '../../map/conflict-names.ts'
 
-/** Undefined: the whole folder. */
+/** The selected paths; undefined selects the whole folder. */
 export type Subpaths = readonly string[] | undefined
 
-/** `ancestor`: it leads to a selected path, and may contain others too. */
+/** A path's relation to the selection. An `ancestor` is above a selected path, and may contain unselected ones too. */
 export type Relation = 'selected' | 'ancestor' | 'unselected'
 
 interface TreeNode {
@@ -29,7 +29,7 @@ export class Selection {
     this.#mark([...(subpaths ?? []), ...ruleFileNames])
   }
 
-  /** The subpaths together with more, sorted and without nested ones. */
+  /** The subpaths plus `added`, sorted and without nested ones. */
   with(added: readonly string[]): string[] {
     const all = new Selection([...new Set([...this.subpaths!, ...added])])
     return all.subpaths!.filter((path) => all.#follow(path).depth === namesOf(path).length - 1).sort()

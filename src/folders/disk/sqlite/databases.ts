@@ -126,7 +126,7 @@ export class Databases {
     const layout = new FileLayout(run.profile)
     for await (const chunk of checkpointed({ database, wal }, index, run.profile.chunkBytes))
       await run.putAll(layout.add(await run.putLeaf(chunk, 0, place)))
-    // Frames are overwritten only after the header has got new salts.
+    // SQLite changes the log's header before it overwrites frames, so an equal header proves a consistent read.
     if (Buffer.compare(header, await wal.read(0, walHeaderBytes)) !== 0) throw changed(place)
     const { root, done } = layout.finish()
     await run.putAll(done)

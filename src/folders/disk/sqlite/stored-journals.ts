@@ -1,6 +1,6 @@
 // Handles SQLite journals that are entries of the folder, because they were uploaded or shared by potluck 0.1. They are
-// normally not written to disk, and a local change must not delete them. They follow a renamed database. If their
-// database is overwritten, they are kept under another name, with a copy of its old content.
+// normally not written to disk, and their absence there must not count as a deletion. They follow a renamed database.
+// If their database is overwritten, they are kept under another name, with a copy of its old content.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { nameBeside, timeInName } from '../../map/conflict-names.ts'

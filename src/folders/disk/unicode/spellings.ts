@@ -36,7 +36,8 @@ export class Spellings {
 
   /** The known spellings of a name, in an order that does not depend on the given one. */
   of(directory: string, name: string): string[] {
-    // A few characters, such as the Kelvin sign, normalize to ASCII. Those names collide as names do by case.
+    // A few characters, such as the Kelvin sign, normalize to ASCII. Such names are treated as colliding, like names
+    // that differ only in case.
     if (isAscii(name.normalize()) || !this.foldsIn(directory)) return [name]
     const { index } = this.#deps
     if (this.#searched.size === 0) for (const wanted of index.queuedWrites()) this.#noteRow(wanted)
@@ -61,7 +62,10 @@ export class Spellings {
     )
   }
 
-  /** The spelling for a name from a listing or a watcher. HFS+ decomposes all names, so its form says nothing. */
+  /**
+   * The spelling for a name from a listing or a watcher. HFS+ decomposes all names, so a new name from there is
+   * converted to NFC.
+   */
   listed(directory: string, name: string): string {
     const isRewritten = this.#deps.volumes.containing(directory)?.unicode === 'rewritten'
     return this.known(directory, name) ?? (isRewritten ? name.normalize() : name)

@@ -33,7 +33,7 @@ interface TwinSet {
   local: string
   /** The twins that currently exist. The first is written to the disk. */
   twins: Twin[]
-  /** Their paths, followed by those that the index entry stands for. */
+  /** The twins' paths, followed by any other stored paths in the index entry's tag. */
   stored: string[]
 }
 
