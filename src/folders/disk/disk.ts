@@ -8,6 +8,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { ruleFileNames } from '../ignore/patterns.ts'
 import { folderLimits } from '../limits.ts'
 import type { Choice, DiskOptions, DiskStatus, FolderDisk, Reverted } from '../types.ts'
@@ -171,7 +172,7 @@ export class Disk implements FolderDisk {
     }
     const pullWorker: Worker = {
       name: `writing to ${options.path}`,
-      status: () => this.#paused ?? `${this.#puller.missing.files} files are still to be written`,
+      status: () => this.#paused ?? `${counted(this.#puller.missing.files, 'file')} still to be written`,
       onWork: (wake) => {
         this.#wakePuller = wake
       },

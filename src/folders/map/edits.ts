@@ -40,7 +40,7 @@ export async function editState(
 ): Promise<{ state: State; tags: (string | undefined)[]; stranded: Stranded[] }> {
   // Other machines check the depth when they join this state. Encoding a single node cannot catch it, so check it here.
   if (edits.some(({ path, now }) => now && path.split('/').length > folderLimits.levelsMax))
-    throw invalid('a path with too many levels')
+    throw invalid(`a path has more than ${folderLimits.levelsMax} levels`)
   const editing = new Editing({ ...deps, form: state.form }, author, state.vector.get(author.writer) ?? 0)
   let { top } = state
   let index = 0

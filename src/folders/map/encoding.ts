@@ -82,7 +82,7 @@ const writer: Shape<string> = {
   pack: anyWriter.pack,
   read(value, refuse) {
     const read = anyWriter.read(value, refuse)
-    if (/[/\\\p{Cc}]/u.test(read)) throw refuse('a bad writer')
+    if (/[/\\\p{Cc}]/u.test(read)) throw refuse('a writer ID with a slash, a backslash or a control character')
     return read
   },
 }
@@ -186,7 +186,7 @@ const form: Shape<Form> = {
   pack: (value) => value,
   read(value, refuse) {
     if (value === 1 || value === 2 || value === 3 || value === 4) return value
-    throw refuse('a state of another version, perhaps a newer one: update potluck on this machine')
+    throw refuse('an unknown folder format, perhaps of a newer release: update potluck on this machine')
   },
 }
 

@@ -41,7 +41,10 @@ export async function fetchMap(
   let failure: unknown
   const toFetch = (places: Place[]) => {
     const missing = places.filter(({ cid }) => !store.has(cid) && seen.add(cid))
-    if (awaited.size + missing.length > limits.walkItemsMax) throw invalid('too many directories at one level')
+    if (awaited.size + missing.length > limits.walkItemsMax)
+      throw invalid(
+        `more than ${limits.walkItemsMax} blocks of the folder's file list would have to be fetched at once`,
+      )
     for (const { cid, at } of missing) awaited.set(textOf(cid.multihash.bytes), at)
     return missing.map(({ cid }) => cid)
   }

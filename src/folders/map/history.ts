@@ -52,7 +52,8 @@ async function rowAt(
   let row: Row | undefined
   for (const name of names) {
     row = directory && (await nodes.row(directory.names, name))
-    if (!row) throw new FoldersError('FOLDER_PATH_UNKNOWN', `the folder never had '${names.join('/')}'`)
+    if (!row)
+      throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${names.join('/')}' is neither in the folder nor in its history`)
     directory = row.below
   }
   const path = names.map((name) => `${name}/`).join('')

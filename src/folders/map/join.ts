@@ -132,7 +132,7 @@ async function joinDirectories(joining: Joining, a: Side, b: Side, depth: number
   // A valid map contains each directory once, since each write has one path. Repeated ones could give exponentially
   // many paths.
   if (b.directory && (!seen.add(b.directory.names) || depth > folderLimits.levelsMax))
-    throw invalid('directories that lead nowhere')
+    throw invalid(`a directory appears twice in the file list, or is more than ${folderLimits.levelsMax} levels deep`)
   const update = new DirectoryUpdate(joining, a.directory)
   const roots = [a.directory?.names, b.directory?.names] as const
   for await (const some of joining.isAhead ? nodes.differencesIn(...roots) : nodes.differences(...roots)) {

@@ -391,5 +391,6 @@ function requirePlace({ rows, parts }: Node, at: string): void {
   const isSound = rows ? rows.length > 0 && !parts : parts?.some((part) => part !== undefined)
   const isMisplaced = ([name]: readonly [string, Row], index: number) =>
     (at !== '' && !digitsOf(name).startsWith(at)) || (index > 0 && compareTexts(rows![index - 1]![0], name) >= 0)
-  if (!isSound || rows?.some(isMisplaced)) throw invalid('misplaced names')
+  if (!isSound || rows?.some(isMisplaced))
+    throw invalid('a block of the file list is malformed, or has names that are unsorted or belong in another block')
 }

@@ -203,6 +203,6 @@ function isNewFile({ wanted, entry, now, temporary, isJournal, journals }: Place
 }
 
 export function nameTaken(path: string): FilesError {
-  const why = `'${path}' has to wait: this disk has another file or folder there, and treats the two names as the same`
+  const why = `'${path}' cannot be written: this disk has a file or directory whose name differs only in case or Unicode form, and treats the two names as the same; rename one of them`
   return new FilesError('TARGET_EXISTS', why, { retryable: true })
 }

@@ -69,7 +69,7 @@ export class Steps {
         if (aside) one.asidePlace = await this.#setAside(one, aside)
         else if (!(await this.#removeDirectory(path))) {
           if (await this.#isEmptySoon(path))
-            throw new FilesError('TARGET_EXISTS', `the contents of '${path}' must be removed first`, {
+            throw new FilesError('TARGET_EXISTS', `cannot remove '${path}' yet: its contents are still being removed`, {
               retryable: true,
             })
           // The directory was deleted remotely, but still contains ignored or unscanned files.
@@ -199,7 +199,11 @@ export class Steps {
 
   async #makeLink(cid: CID, path: string, place: string): Promise<void> {
     const node = unixfsOf(await this.#deps.store.get(cid))
-    if (node.type !== 'symlink') throw new FilesError('DAG_INVALID', `'${path}' should be a symbolic link, but is not`)
+    if (node.type !== 'symlink')
+      throw new FilesError(
+        'DAG_INVALID',
+        `the folder lists '${path}' as a symbolic link, but its stored content is not one`,
+      )
     await this.#deps.files.makeLink(node.target, place)
   }
 

@@ -100,7 +100,11 @@ export class LocalChanges {
         for (const one of inspected)
           try {
             if (used.has(one.path)) throw inUse(one.path)
-            if (!this.#isWritable(one)) throw new FoldersError('FOLDER_PAUSED', 'a send-only folder writes no files')
+            if (!this.#isWritable(one))
+              throw new FoldersError(
+                'FOLDER_PAUSED',
+                'it cannot be reverted, because a send-only folder writes no files',
+              )
             await this.#clear(one, name, result.savedIn)
             changes.push(...this.#wantedAgain(one), { released: one.path })
             result.files++

@@ -159,7 +159,7 @@ export class RollbackDetector {
     const { log, root } = this.#deps
     if (!this.#isNew)
       log.warn(
-        `'${root.path}' is older than when it was last synchronized; files that differ are held ${syncAdvice.untilYouDecide}`,
+        `'${root.path}' is older than when it was last synchronized, as after a restore from a backup; files that differ are held ${syncAdvice.untilYouDecide}`,
       )
     this.#isNew = true
     this.#indexedMs = Math.max(indexedMs, this.#indexedMs ?? 0)

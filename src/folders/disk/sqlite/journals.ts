@@ -46,7 +46,7 @@ export const isCleared = (header: Uint8Array): boolean => header.subarray(0, 12)
 export const isHotJournal = (header: Uint8Array): boolean => startsWith(header, rollbackMagic)
 
 export const inTransactionText =
-  'the database is in the middle of a transaction; if its program has crashed, open it once'
+  'the database is in the middle of a transaction; if its program has crashed, open the database in that program again'
 
 function startsWith(bytes: Uint8Array, hex: string): boolean {
   return Buffer.from(bytes).toString('hex').startsWith(hex)
