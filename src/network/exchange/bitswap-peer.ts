@@ -63,7 +63,7 @@ export class BitswapPeer {
   readonly #asks = new Map<string, WantEntry>()
   #pumping = false
   #channel: Channel | undefined
-  /** Aborts when the peer is dropped. */
+  /** Aborted and replaced each time the peer is dropped. */
   #dropped = new AbortController()
   /** Wakes `receive` calls that wait for the answer queue to shrink. */
   #room = Promise.withResolvers<void>()
@@ -305,7 +305,7 @@ export class BitswapSupplier implements Supplier {
     this.#bitswap.withdraw(this)
   }
 
-  /** Resolves when the fetch is ready for the next answer. */
+  /** Passes an answer to the fetch. Resolves when the fetch is ready for the next one. */
   async reportAnswer(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
     await this.#events.onAnswer(cid, bytes)
   }

@@ -4,14 +4,14 @@
 // it cancels all outstanding requests.
 //
 // Goals: keep the link busy (the client requests far ahead, up to the bytes that it can accept), low overhead per block
-// (two bytes for a small one), no round trip between blocks, and each block read into memory only once. The client
-// controls the flow: the server sends only requested blocks, so no unread data accumulates. Non-goals: discovering
-// providers, pushing unrequested blocks, and trust (the client verifies every block).
+// (the answer for a small block adds about two bytes), no round trip between blocks, and each block read into memory
+// only once. The client controls the flow: the server sends only requested blocks, so no unread data accumulates.
+// Non-goals: discovering providers, pushing unrequested blocks, and trust (the client verifies every block).
 //
 // Client to server, frames: a varint with the length of what follows, a varint with the kind (1 want, 2 have), then
 // CIDs in binary form, one after the other, at most `blocksRequestWantsMax`.
 // Server to client, for every CID in the order in which they were asked: a varint that is 0 if the server does not have
-// the block and its size plus 1 if it does; after a want, that many bytes follow.
+// the block and its size plus 1 if it does; after a want, the block's bytes follow.
 
 import type { CID } from 'multiformats/cid'
 import { frameOf } from '../../base/frames.ts'

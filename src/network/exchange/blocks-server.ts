@@ -1,6 +1,6 @@
 // Serves the block protocol on one stream, answering requests in order. Blocks are read ahead of the socket as far as
-// the memory budget allows, and small answers are sent together. If a peer does not read its answers, its requests are
-// no longer read, and the stream eventually times out.
+// the memory budget allows, and small answers are combined into one write. If a peer does not read its answers, its
+// requests are no longer read, and the stream eventually times out.
 
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
@@ -99,8 +99,8 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
 }
 
 /**
- * If a block is corrupt, triggers a verified read, which makes the store set it aside. Otherwise this peer would keep
- * sending the block, and would still count as having a copy.
+ * If a block is corrupt, triggers a verified read, which makes the store treat the block as missing. Otherwise this
+ * peer would keep sending the block, and would still count as having a copy.
  */
 async function detectCorruption(
   { store }: ServingDeps,

@@ -84,7 +84,7 @@ export class Discovery {
     this.#hurry.abort()
   }
 
-  /** Looks for holders of blocks that all suppliers lack. */
+  /** Looks for peers that have the blocks that all current suppliers lack. */
   widen(lacked: readonly Want[]): void {
     const { self, root, wants, members, onFound } = this.#deps
     for (const [want, { stop }] of this.#lookups) {

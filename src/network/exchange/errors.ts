@@ -1,4 +1,5 @@
-// The errors of fetching blocks. Only NO_PROVIDERS is shown to users; the others end one peer's part in a fetch.
+// The errors of fetching blocks. NO_PROVIDERS fails a fetch. PEER_BROKEN usually ends only the exchange with one peer.
+// CLOSED means that this peer has closed or refused a stream, or ended a fetch.
 import { CodedError } from '../../base/errors.ts'
 
 export type ExchangeErrorCode = 'NO_PROVIDERS' | 'PEER_BROKEN' | 'CLOSED'

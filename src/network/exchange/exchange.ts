@@ -64,7 +64,7 @@ export interface ExchangeOptions {
 }
 
 export interface ExchangeStatus {
-  /** Bytes of blocks since the start. */
+  /** Bytes of blocks sent and received since this peer started. */
   bytesSent: number
   bytesReceived: number
   /** Bytes currently buffered for other peers' requests and answers. */
@@ -133,8 +133,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
         // Under a download limit, requests must go through a session, which paces them.
         mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAskConnected(peer, cid) && !deps.pacing.isDownloadLimited,
         connect: (peer, events) => {
-          // Use only peers that `askConnected` would ask. The oldest connections come first, so a peer stays among them
-          // while its stream is open.
+          // Use only peers that `askConnected` would ask. The oldest connections come first, so a peer stays within the
+          // first `askedPeersMax` while its stream is open.
           const asked = deps.network.connected().slice(0, exchangeLimits.askedPeersMax)
           const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
           return found && this.#connect(found, events, {})
@@ -178,7 +178,10 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return new Session(deps, root, options)
   }
 
-  /** Yields the connected peers that report having a block, in the order of their answers. */
+  /**
+   * Asks up to `askedPeersMax` connected peers for a block. Yields the peers that report having it, in the order of
+   * their answers.
+   */
   async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { network, clock } = this.#deps
     const able = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))

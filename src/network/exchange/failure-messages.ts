@@ -9,7 +9,7 @@ import { ExchangeError } from './errors.ts'
 import type { Want } from './wants.ts'
 
 export interface FetchFailure {
-  /** A block that no supplier has delivered. */
+  /** The block to name: one that the suppliers lack, or else the root. */
   cid: CID
   want: Want | undefined
   /** The current suppliers: the providers to which the fetch is connected. */

@@ -269,7 +269,8 @@ export class Session implements FetchSession {
     // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
     const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
     // Background fetches wait before they steal. A repair consists of many short fetches, and would otherwise receive
-    // the last blocks of each twice. So would a series of files from equally fast suppliers.
+    // the last blocks of each twice. A supplier that is often late waits too, or a series of files from equally fast
+    // suppliers would cause the same waste.
     const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
     const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
     return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })
@@ -374,7 +375,7 @@ export class Session implements FetchSession {
       const silentMs = this.#stalls.withoutProgressMs
       if (silentMs > this.#options.patienceMs) this.#fail(this.#suppliers.failure(this.#tally.report()))
       else if (silentMs > quietMs) this.#reportWaiting(silentMs)
-      // Flush on every tick, so that a crash loses only a second of transfer, however slow the link.
+      // Flush on every tick, so that a crash loses only about a second of transfer, however slow the link.
       void this.#sibling.unflushed.advance()
       if (!this.#stop.signal.aborted) this.#watch()
     })

@@ -17,7 +17,10 @@ export class IdleSuppliers implements Disposable {
   readonly #series = new Lru<PeerId, { length: number; atMs: number }>(exchangeLimits.idleStreamsMax)
   #isClosed = false
 
-  /** `isAwaited` returns true while another stream to the peer waits for a slot. No stream is kept idle then. */
+  /**
+   * `isAwaited` returns true while another stream to the peer waits for a slot. No further stream to that peer is kept
+   * idle then.
+   */
   constructor(clock: Clock, isAwaited: (peer: PeerId) => boolean) {
     this.#clock = clock
     this.#isAwaited = isAwaited

@@ -1,5 +1,6 @@
 // Reads the messages of an incoming stream one at a time, within the sender's memory budget. While the next message
-// does not fit, reading pauses, which applies backpressure. A peer that stalls in the middle of a message is dropped.
+// does not fit, reading pauses, which applies backpressure. If the sender stalls in the middle of a message, the stream
+// is aborted.
 import { type Clock, sleep } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'

@@ -23,8 +23,8 @@ export const exchangeLimits = {
   /** Bytes of small reads that may await their commit to the cache. Beyond this, the reads wait too. */
   uncachedBytesMax: 8 * 1024 * 1024,
   /**
-   * The length of a "run": consecutive wanted blocks that are assumed to have the same holders. Querying a supplier
-   * about one CID per run costs about a byte per block.
+   * The length of a "run": consecutive wanted blocks that are assumed to be stored on the same peers. Querying a
+   * supplier about one CID per run costs about a byte per block.
    */
   runBlocks: 32,
   /**
@@ -34,7 +34,10 @@ export const exchangeLimits = {
   queriesMax: 1_024,
   /** Blocks that one fetch looks up at a time, in addition to its root. */
   blockLookupsMax: 4,
-  /** Unavailable blocks that a fetch keeps waiting for while it continues with the rest: about 150 MB. */
+  /**
+   * Unavailable blocks that a fetch keeps waiting for while it continues with the rest. Tracking them takes about 150
+   * MB of memory.
+   */
   unavailableMax: 250_000,
   /**
    * A fetch whose caller has suggested peers searches for providers only after this long, or when those peers do not

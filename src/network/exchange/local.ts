@@ -1,11 +1,11 @@
-// Reads a block that a fetch needs from the local store, even if it is not flushed yet. A stored block is requested
-// from other peers only if it is corrupt or unreadable.
+// Reads a block that a fetch needs from the local store, even if it is not flushed yet. A corrupt or unreadable block
+// counts as missing, so the fetch requests it from other peers.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Passing, Using } from '../../core/ports.ts'
 
-/** Returns an intact local block and protects it with the writer's lease, or undefined if it must be fetched. */
+/** Returns an intact local block, or undefined if it must be fetched. With `isKept`, the writer's lease protects it. */
 export async function readLocalBlock(
   { store, writer }: { store: Pick<BlockStore, 'has' | 'get'>; writer: BlockWriter },
   cid: CID,

@@ -1,9 +1,9 @@
 // Which supplier has which block, for a fetch whose suppliers each hold only part of the content. It does no I/O.
 //
-// Content is spread in groups of consecutive blocks, so consecutive wants form a run that is assumed to have the same
-// holders. Each supplier is queried about one block per run, and is then asked for the runs whose sample it has. When
-// the assumption fails, or nobody has the sample, the run becomes "mixed": every supplier is queried about each of its
-// remaining blocks.
+// Content is spread in groups of consecutive blocks, so consecutive wants form a run that is assumed to be stored on
+// the same peers. Each supplier is queried about one block per run, and is then asked for the runs whose sample it has.
+// When the assumption fails, or nobody has the sample, the run becomes "mixed": every supplier is queried about each of
+// its remaining blocks.
 import type { CID } from 'multiformats/cid'
 import { exchangeLimits } from './limits.ts'
 
@@ -13,9 +13,9 @@ export type PeerSet = bigint
 export interface Locatable {
   readonly cid: CID
   readonly run: Run<this>
-  /** Suppliers that do not have it. */
+  /** Suppliers that lack the block. */
   missingAt: PeerSet
-  /** Suppliers that reported having it. */
+  /** Suppliers that reported having the block. */
   heldAt: PeerSet
   queriedAt: PeerSet
   /** The block's size, once a supplier has reported it. */
@@ -108,8 +108,8 @@ export class SupplierLocations<W extends Locatable> {
   }
 
   /**
-   * The run for the next want. If a reader is waiting for the block (`isUrgent`), a new run inherits the likely holders
-   * of the previous one, which saves a query.
+   * The run for the next want. If a reader is waiting for the block (`isUrgent`), a new run inherits the likely
+   * suppliers of the previous run, which saves a query.
    */
   nextRun(isUrgent: boolean): Run<W> {
     const previous = this.#last

@@ -5,7 +5,8 @@
 // gets a small fraction of their rate. Foreground fetches are only measured, unless there is a download limit.
 //
 // A download limit adds a second bucket for all fetches, which keeps them from sending requests at the same moment. The
-// throttle enforces the rate itself, so no fetch sends requests while it has a backlog.
+// throttle enforces the rate itself, so no fetch sends requests while the throttle's backlog exceeds `requestAheadMs`
+// of traffic.
 import type { Clock } from '../../base/clock.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Throttle } from './throttle.ts'

@@ -1,6 +1,6 @@
 // Decides which providers a fetch dials next. Untried providers queue in the order in which they were found, and are
-// dialed as soon as too few suppliers are delivering. A failed provider that is found again joins the end of the queue.
-// So a good provider is tried soon, however many useless ones precede it.
+// dialed as soon as too few suppliers are delivering. After `clearFailures`, a failed provider that is found again
+// joins the end of the queue, so useless providers cannot keep a good one from being tried.
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'

@@ -10,7 +10,7 @@ import type { Wants } from './wants.ts'
 
 export interface Sibling {
   readonly wants: Wants
-  /** False while nothing arrives, so that a fetch with a stalled supplier holds up no other. */
+  /** Whether this fetch has recently received data. Other fetches do not wait for the blocks of a stalled one. */
   isMoving(): boolean
   readonly unflushed: Unflushed
   /** Accepts a block that another fetch has received. Never rejects. */
@@ -79,7 +79,7 @@ export class Siblings {
     return false
   }
 
-  /** Another fetch that has just received and kept the block. */
+  /** If a fetch other than `to` has just stored the block: that fetch's unflushed blocks, and the block's sender. */
   keeperOf(cid: CID, to: Sibling): Kept | undefined {
     if (this.#all.size === Number(this.#all.has(to))) return undefined
     const key = keyOfBlock(cid)

@@ -8,7 +8,7 @@ import type { Supplier } from './supplier.ts'
 
 const firstWindowBytes = 2 * 1024 * 1024
 const firstGuessBytes = 256 * 1024
-/** How many blocks a supplier may deliver late, after another has, and how many timely ones make up for one of them. */
+/** A block is late if another supplier sent it first. `most` are tolerated, and `offsetBy` timely blocks cancel one. */
 const lateBlocks = { most: 2, offsetBy: 50 }
 
 export class SupplierWindow {

@@ -218,7 +218,10 @@ export class Suppliers {
     onChange()
   }
 
-  /** Makes room for waiting providers, dropping first the suppliers that never delivered. All can be found again. */
+  /**
+   * Makes room for waiting providers, dropping first the suppliers that never delivered. A later search may add them
+   * again.
+   */
   #retireIdle(): void {
     const idle = this.lines.filter((window) => window.lacks && this.#deps.wants.owedBy(window.supplier.peer) === 0)
     idle.sort((a, b) => Number(a.hasDelivered) - Number(b.hasDelivered))

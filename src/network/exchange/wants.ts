@@ -226,7 +226,8 @@ export class Wants {
   }
 
   /**
-   * Resets the wants without a known holder, so that suppliers that lacked them are asked again. Returns their count.
+   * Resets the wants that no current supplier is likely to have, so that suppliers that lacked them are asked again.
+   * Returns their count.
    */
   askAgain(): number {
     const wants = [...this.#wants.values()].filter((want) => want.missingAt !== 0n && !this.isLocated(want))

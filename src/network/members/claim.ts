@@ -2,7 +2,8 @@
 // declares another permanently forgotten. An entry is a body in canonical DAG-CBOR and the author's signature. A domain
 // prefix keeps anything else that the peer signs from being mistaken for an entry.
 //
-// A valid signature proves authorship but not membership, so entries are accepted only from proven members.
+// A valid signature proves authorship but not membership, so entries are accepted only from peers that have proven
+// their membership.
 import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import { decodeCbor, encodeCbor } from '../../core/cbor.ts'
@@ -100,7 +101,7 @@ export function signNotice(signer: Signer, peer: PeerId): NoticeEntry {
 export function decodeEntry(encoded: Uint8Array): Entry {
   const [signed] = signedEntries.decode(encoded)
   const body = bodies.decode(signed)
-  // Require the canonical encoding, or an attacker could derive many different entries that all appear genuine.
+  // Require the canonical encoding, so that the same content cannot appear as many different genuine entries.
   if (!isCanonical(signed, bodies.encode(body), { mayGrow: body.kind === 'claim' })) throw refuse('a bad form')
   // Copy the bytes, since a view would keep the whole message in memory.
   const bytes = new Uint8Array(encoded)

@@ -1,6 +1,6 @@
 // The failure detector: a state machine that takes events and returns actions. It has no clock or I/O, so tests can
 // simulate any schedule. It follows SWIM (Das, Gupta, Motivala 2002): each period a few members are probed, in a
-// shuffled order that covers all. A silent member is probed through helpers, then suspected, then declared dead unless
+// shuffled order. A silent member is probed through other members (helpers), then suspected, then declared dead unless
 // it refutes that in time. Lifeguard's extensions apply: a peer that appears unhealthy itself (late timers, failed
 // probes, silent helpers) probes more slowly, a suspicion lasts longer if few members confirm it, and the suspect is
 // notified first.

@@ -1,5 +1,5 @@
-// The errors of the members component. Invalid input from other peers raises one of these and changes no state: a
-// forged claim, a malformed message or a non-member costs at most a signature check.
+// The errors of the members component. A forged claim, a malformed message or a request from a non-member raises one of
+// these, and leaves the member list unchanged.
 import { CodedError } from '../../base/errors.ts'
 
 export type MembersErrorCode =

@@ -1,7 +1,7 @@
-// The handshake between members: once per connection, both sides prove that they have the cluster secret and then
-// compare member lists. Disconnected neighbours (see mesh.ts) are dialed, each with its own backoff. A peer without a
-// valid proof is not a member, and is retried with backoff too. A forgotten peer is sent the signed notice of its
-// removal.
+// The handshake between members: after connecting, both sides prove their membership, normally with the cluster secret,
+// and then compare member lists. Disconnected neighbours (see mesh.ts) are dialed, each with its own backoff. A peer
+// without a valid proof is not a member, and is retried with backoff too. A forgotten peer is sent the signed notice of
+// its removal.
 
 import { type Abortable, SharedWork, withDeadline } from '../../base/abort.ts'
 import { backOffMs, withJitter } from '../../base/backoff.ts'

@@ -27,7 +27,10 @@ export const memberLimits = {
   meshFullMax: 32,
   /** Circles in a larger cluster (see mesh.ts). Two neighbours in each give as many connections as `meshFullMax`. */
   meshCircles: 16,
-  /** Members probed per period. In a cluster of five each is probed within a second, and the load is constant. */
+  /**
+   * Members probed per period. In a cluster of five, each member is usually probed every second. The load on a peer
+   * does not grow with the cluster.
+   */
   probesPerPeriod: 3,
   /** Unfinished probes, including those delayed by a slow network and those triggered by lost connections. */
   probesInFlightMax: 32,
@@ -69,7 +72,10 @@ export const memberTimes = {
   suspicionMinMs: 2_400,
   /** Time to refute a suspicion that no other member confirms. */
   suspicionMostMs: 7_200,
-  /** No member is suspected for this long after a sleep: dead connections are noticed after `networkTimes.pingMs`. */
+  /**
+   * After this machine wakes from sleep, it suspects no member until it has reconnected or this time has passed. Dead
+   * connections are noticed after `networkTimes.pingMs`.
+   */
   suspicionAfterSleepMs: 35_000,
   /** How often a member compares its member list with another's. Equal lists cost one hash. */
   reconcileEveryMs: 30_000,

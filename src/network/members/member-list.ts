@@ -1,6 +1,7 @@
-// The durable list of members, including this peer's own claim. An own claim is stored before it is sent, so that no
-// incarnation (the counter that orders a member's claims) is used twice. Received entries are stored later, since they
-// can be fetched again. The list sends nothing itself, and only notifies its listener of new entries.
+// The durable list of members, including this peer's own claim. An own claim is stored before it is sent, so that a
+// crash cannot make this peer reuse an incarnation (the counter that orders a member's claims). Received entries are
+// stored later, since they can be fetched again. The list sends nothing itself, and only notifies its listener of new
+// entries.
 import * as memberAdvice from '../../advice/members.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'

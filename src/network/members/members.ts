@@ -2,8 +2,8 @@
 // member signs a claim about itself. Claims spread by gossip and piggybacked on probes, and lists are compared on
 // connecting and periodically, so all members converge on one view. Liveness is local and never changes the view.
 //
-// Requests are accepted only from peers that have proven on their connection that they have the cluster secret. A hub
-// without the secret also opens this component, which then has no members and stays inactive.
+// Apart from the handshake, requests are accepted only from peers that have proven their membership. A hub without the
+// secret also opens this component, which then has no members and stays inactive.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -38,9 +38,9 @@ export interface MembersDeps extends ActivityDeps, MemberListDeps {
 export interface MembersOptions {
   /** One to 64 bytes of printable text. */
   zone: string
-  /** Bytes given to the cluster; 0 holds nothing. */
+  /** The storage space that this peer offers to the cluster, in bytes. With 0 it holds no copies. */
   capacity: number
-  /** Empty or absent if the user has not said. */
+  /** Whether the machine is always on or often off. Empty or absent if the user has not set it. */
   presence?: Presence | '' | undefined
 }
 
@@ -176,7 +176,10 @@ export class Members implements Membership, AsyncDisposable {
     return this.#listeners.add(listen)
   }
 
-  /** Whether this peer is a member: `none` for a machine without the secret. `forgotten` is permanent. */
+  /**
+   * Whether this peer is a member: `none` for a hub without the secret, and in the open network. `forgotten` is
+   * permanent.
+   */
   get standing(): 'member' | 'forgotten' | 'none' {
     if (!this.#deps.admission.proof()) return 'none'
     return this.isForgotten(this.self) ? 'forgotten' : 'member'

@@ -1,9 +1,9 @@
 // Chooses the members that a member stays connected to. A small cluster is a full mesh, which in a large one would need
 // hundreds of connections each. There the members are arranged in several circles, each ordered by a different hash of
 // their IDs, and connect to their two neighbours in every circle. All members then have about equally many connections,
-// both ends choose each one without coordination, any two members are a few hops apart, and a join or leave affects
-// only two neighbours per circle. Pure. From Law and Siu, "Distributed construction of random expander networks"
-// (2003).
+// both ends choose the same connections without coordination, any two members are a few hops apart, and a join or leave
+// affects only two neighbours per circle. Pure. From Law and Siu, "Distributed construction of random expander
+// networks" (2003).
 
 import type { PeerId } from '../../core/peer.ts'
 import { memberLimits } from './limits.ts'

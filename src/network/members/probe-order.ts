@@ -1,5 +1,5 @@
-// The order in which members are probed: a list that is reshuffled after each pass, so that every member is reached
-// within two passes and peers use different orders. New members are inserted at a random position.
+// The order in which members are probed: a list that is reshuffled after each pass, so that peers use different orders.
+// Each pass visits all members. New members are inserted at a random position.
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 

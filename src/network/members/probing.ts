@@ -125,7 +125,7 @@ export class Probing implements Worker {
   }
 
   answerPing(rumours: readonly Rumour[], from: PeerId): Uint8Array {
-    // Build the answer before marking the sender alive, so that it learns of any suspicion about it.
+    // The answer includes any unrefuted suspicion about the sender, so that the sender can refute it.
     const updates = this.#newsFor(from)
     this.heard(from)
     this.receiveRumours(rumours)

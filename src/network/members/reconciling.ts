@@ -1,6 +1,6 @@
 // Reconciles the member lists of two peers, which makes up for lost gossip. They compare digests, then entry IDs if the
-// digests differ, and send each other the missing entries. The worker does this periodically with a random member, and
-// also keeps the addresses in this peer's claim up to date.
+// digests differ, and send each other the missing entries. The worker does this periodically with a random connected
+// member, and also keeps the addresses in this peer's claim up to date.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'

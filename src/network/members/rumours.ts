@@ -60,7 +60,7 @@ export class Rumours {
     let room = memberLimits.rumourBytesMax
     for (const level of this.#bySendCount) {
       for (const [key, carried] of level) {
-        // An update that does not fit comes first in the next message.
+        // An update that does not fit keeps its place for the next message.
         if (carried.sizeBytes > room) return picked
         room -= carried.sizeBytes
         picked.push([key, carried])

@@ -26,7 +26,7 @@ export function parseAddress(text: string): Multiaddr {
   return address
 }
 
-/** True for a multiaddr that this peer could dial. */
+/** True for a valid multiaddr with a TCP port, a dnsaddr name or a rendezvous key. */
 export function isAddress(text: string): boolean {
   try {
     parseAddress(text)
@@ -43,7 +43,10 @@ export function peerOfAddress(address: Multiaddr): PeerId | undefined {
   return components.findLast(({ name }) => name === 'p2p')?.value as PeerId | undefined
 }
 
-/** The relay of an address that leads through one: `/…/p2p/RELAY/p2p-circuit`, with or without a tail. */
+/**
+ * The relay of an address that leads through one: `/…/p2p/RELAY/p2p-circuit`, with or without the destination's
+ * `/p2p/…`.
+ */
 export function relayOfAddress(address: Multiaddr): PeerId | undefined {
   const components = address.getComponents()
   const at = components.findIndex(({ name }) => name === 'p2p-circuit')
@@ -99,7 +102,7 @@ export function ipOfAddress(address: Multiaddr): string | undefined {
 
 /**
  * The site that an address belongs to, for limits: an IPv4 address, a name, or the /48 of an IPv6 one, which is the
- * most that a site gets. For a relayed address it is the relay's.
+ * largest block that providers usually assign to one customer. For a relayed address it is the relay's.
  */
 export function siteOf(address: Multiaddr): string {
   const ip = address.getComponents()[0]?.value ?? ''

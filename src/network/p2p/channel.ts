@@ -1,5 +1,5 @@
-// A Channel over a libp2p stream: pull-based reads, backpressure in both directions, and no copying. A lost
-// connection is always reported as an error, never as the end of the stream.
+// A Channel over a libp2p stream: pull-based reads, backpressure in both directions, and no copying. If the connection
+// is lost before the other side has ended the stream, a read fails and does not report a normal end.
 //
 // libp2p's own iterator and onDrain() apply no backpressure, so this uses its events and pause(). Calling pause()
 // inside the event that delivers bytes has no effect, so it is called a microtask later.

@@ -1,5 +1,5 @@
-// The error codes of the network layer. libp2p's errors are translated into these where they are caught, so callers
-// never see a libp2p error.
+// The error codes of the network layer. libp2p's errors from dialing, listening and streams are translated into these
+// where they are caught.
 import { CodedError } from '../../base/errors.ts'
 
 export type NetErrorCode =

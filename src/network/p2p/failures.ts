@@ -32,8 +32,8 @@ const namedReasons: Record<string, string> = {
 }
 
 /**
- * The error for a failed dial. It is OTHER_NETWORK if every address that reached the peer failed for that reason.
- * Otherwise it is DIAL_FAILED, and lists the distinct reasons.
+ * The error for a failed dial. It is OTHER_NETWORK if every address that reached the peer failed because the peer is in
+ * another network. Otherwise it is DIAL_FAILED, and lists up to three distinct reasons.
  */
 export function dialFailure(error: unknown, target: string): NetError {
   const reasons = flatten(error).map(dialReason)
@@ -52,7 +52,7 @@ export function dialFailure(error: unknown, target: string): NetError {
 const otherNetworkReason = 'that peer belongs to another private network, or to none'
 const anotherPeer = 'another peer answers there (its PeerId is different)'
 const itself = 'that is this peer itself'
-/** Reasons that say nothing about this peer: nobody answers at the address, or somebody else. */
+/** Reasons that say nothing about the dialed peer: the address gave no answer, or a different peer answered. */
 const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time', anotherPeer, itself])
 
 // libp2p's upgrader keeps only the message of a handshake error, so this has to match on the text.

@@ -1,5 +1,6 @@
 // The host is this peer's network stack: a libp2p node behind the ports of core, so that no libp2p type is exposed.
-// Every handshake checks identity and network. Closing takes seconds at most, whatever other peers do.
+// Every handshake checks identity and network. On closing, connections that do not end within a few seconds are
+// aborted.
 
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -79,7 +80,7 @@ export interface HostOptions {
   relay?: ReachOptions
   /** Defaults to `networkLimits.connectionsMax`. */
   connectionsMax?: number
-  /** For listening on `/tls/ws`. */
+  /** Reads the TLS certificate for listening on `/tls/ws`. */
   certificate?: ReadCertificate
   /** IP addresses or networks of trusted reverse proxies. */
   proxies?: readonly string[]
@@ -116,7 +117,7 @@ export interface Host extends AsyncDisposable {
   readonly admission: Admission
   /** All valid access tokens for a hub's index, the current one first. Undefined in the open network. */
   hubTokens(): string[] | undefined
-  /** Where a peer was last reached, or what the DHT says about it; undefined if neither knows. */
+  /** A peer's addresses from the peer store, or else from the DHT. Undefined if neither knows the peer. */
   findPeer(peer: PeerId, options?: Abortable): Promise<KnownPeer | undefined>
   /** Undefined in the open network. */
   secrets(): Secrets | undefined
@@ -211,7 +212,10 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   }
 }
 
-/** Starts the node. Throws unless it listens on every address, except plain TCP over IPv6, which is a default. */
+/**
+ * Starts the node. Throws unless it listens on every address, except plain TCP over IPv6, which the default settings
+ * include and a machine may lack.
+ */
 async function startNode({ node, components, webSocket }: Node, listen: string[]): Promise<void> {
   const transports = components.transportManager.getTransports()
   const unserved = listen.find((text) => transports.every((one) => one.listenFilter([parseAddress(text)]).length === 0))

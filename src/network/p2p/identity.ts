@@ -1,5 +1,5 @@
-// The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). Its public half is the PeerId.
-// Where it is stored is decided elsewhere.
+// The identity of a peer: an Ed25519 private key in libp2p's protobuf form (68 bytes). The PeerId encodes its public
+// key. Where it is stored is decided elsewhere.
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { Ed25519PrivateKey } from '@libp2p/interface'

@@ -1,5 +1,5 @@
-// IP addresses, and the networks that they are in. Networks are written as Node.js gives those of this machine:
-// 192.168.1.7/24.
+// IP addresses, and the networks that they are in. Networks are written in CIDR notation, as Node.js reports this
+// machine's interfaces: 192.168.1.7/24.
 import { BlockList } from 'node:net'
 import { networkInterfaces } from 'node:os'
 

@@ -34,7 +34,7 @@ export const networkLimits = {
   pingStreamsMax: 8,
   /** At the connection limit, a network (`siteOf`) with more unprotected connections than this loses one first. */
   connectionsPerSite: 32,
-  /** Connections past which discovered peers are not dialed: the DHT makes those that it needs by itself. */
+  /** Connections past which discovered peers are not dialed: the DHT opens the connections that it needs by itself. */
   connectionsWanted: 32,
   /** `connectionsWanted` for a private network, where membership also dials. Enough to find the other members. */
   connectionsWantedPrivate: 8,
@@ -65,7 +65,7 @@ export const networkLimits = {
   punchPeersRemembered: 1_024,
   /** Maximum size of a relay protocol message, which may hold the relay's addresses and a voucher. */
   circuitMessageBytesMax: 16 * KiB,
-  /** Circuits from or to one peer: it may talk with a whole cluster through us. */
+  /** Relayed connections ("circuits") from or to one peer: it may talk with a whole cluster through us. */
   circuitsPerPeerMax: 256,
   /** Reservations that this relay grants to peers of its own network. */
   relayReservationsMax: 1_024,
@@ -111,7 +111,7 @@ export const networkLimits = {
   dhtDialedPerDistance: 4,
   /** Lookups of this peer's own DHT position after startup, or after the routing table was empty. */
   neighbourLookups: 2,
-  /** Records that this peer keeps for the DHT, from all peers (some 150 bytes each): 150 MB of disk at most. */
+  /** Provider records that this peer stores for all peers. At some 150 bytes each, that is about 150 MB of disk. */
   dhtRecordsMax: 1_000_000,
   /** Provider records stored for one peer, so that a single peer cannot fill our disk. */
   dhtRecordsPerPeerMax: 200_000,
@@ -179,7 +179,7 @@ export const networkTimes = {
   neighboursRefreshMs: 300_000,
   /** How often the local network is asked for peers. */
   mdnsEveryMs: 10_000,
-  /** How long datastore writes are batched. A crash loses only the writes of this period. */
+  /** How long datastore writes are batched. A crash loses the pending batch. */
   datastoreDelayMs: 1_000,
   /** A connection that does not answer a ping for this long is dead. A busy machine may take some seconds. */
   pingMs: 20_000,

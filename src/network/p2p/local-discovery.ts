@@ -21,7 +21,7 @@ export interface LocalDiscoveryDeps {
   services(): string[]
   /** Where this peer listens, with `/p2p/` tail. */
   addresses(): string[]
-  /** Called for every answer, also of a peer that has this one's identity. */
+  /** Called for each peer that an answer names, even if it has this peer's identity. */
   onFound(info: PeerInfo): void
   clock: Clock
   random: Random

@@ -4,14 +4,17 @@ import type { NetworkInterfaceInfo } from 'node:os'
 import type { Options } from 'multicast-dns'
 
 export interface LocalLink {
-  /** Changes with the address, so that the link then gets a new socket. */
+  /** Identifies the link. It includes the IPv4 address, so a link whose IPv4 address changes gets a new socket. */
   key: string
   family: 'IPv4' | 'IPv6'
   options: Options
   hasSender(address: string): boolean
 }
 
-/** One link per interface, over IPv4 if it has such an address. Loopback is used only if no other has IPv4. */
+/**
+ * One link per interface, over IPv4 if the interface has an IPv4 address, otherwise over IPv6. Bridge ports without
+ * IPv4 are skipped. Loopback is used only if no other interface has IPv4.
+ */
 export function localLinks(
   interfaces: NodeJS.Dict<NetworkInterfaceInfo[]>,
   system: { name: NodeJS.Platform; isBridgePort(name: string): boolean },

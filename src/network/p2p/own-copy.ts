@@ -25,7 +25,7 @@ type Answer = 'copy' | 'self'
 
 export class OwnCopy extends WakeableWorker {
   readonly name = 'looking for a copy of this home'
-  /** Unique to this process, which distinguishes it from a copy. */
+  /** The static Noise key. It is unique to this process, and so distinguishes this process from a copy. */
   readonly noiseKey: Uint8Array = randomBytes(32)
   readonly #self: PeerId
   readonly #signature: Uint8Array | Promise<Uint8Array>

@@ -1,5 +1,5 @@
-// Finds the client behind an HTTP request that may have passed through reverse proxies. Forwarding headers are trusted
-// only from the addresses in the `proxies` setting.
+// Finds the client behind an HTTP request that may have passed through reverse proxies. The client address in
+// `X-Forwarded-For` is trusted only from the addresses in the `proxies` setting.
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { type Log, silentLog } from '../../base/log.ts'
@@ -18,7 +18,7 @@ export class Proxies {
   readonly #log: Log
   #hasWarned = false
 
-  /** IP addresses, or networks such as 172.18.0.0/16. */
+  /** `trusted` lists the proxies as IP addresses, or as networks such as 172.18.0.0/16. */
   constructor(trusted: readonly string[], log: Log = silentLog) {
     this.#log = log
     this.#networks = new IpNetworks(

@@ -1,6 +1,6 @@
 // Tracks the keys of private folders that this machine has, and chooses the key for new writes. Keys are distributed in
-// the ledger, sealed for each reader. A key is used only while every machine that has ever had it is still a reader, so
-// a revocation needs no agreement on a new key: the next writer creates one.
+// the ledger, sealed for each reader. A key is used for new writes only while every machine that has ever had it is
+// still a reader, so a revocation needs no agreement on a new key: the next writer creates one.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -116,7 +116,7 @@ export class KeyRing {
     return new Set(isCurrent ? lacking.map(([keyId]) => keyId) : [])
   }
 
-  /** The keys of a folder that are here, the oldest first. */
+  /** This key ring's keys of a folder, oldest first, each with the machines that have received it (`holders`). */
   held(folder: string): { key: FolderKey; holders: ReadonlySet<PeerId> }[] {
     return [...(this.#holders.get(folder) ?? [])].flatMap(([keyId, holders]) => {
       const key = this.#keys.get(`${folder} ${keyId}`)
@@ -127,7 +127,10 @@ export class KeyRing {
 
 const contextOf = (folder: string): Uint8Array => Buffer.from(`potluck folder keys 1\n${folder}`)
 
-/** The recipients of a folder's keys: its readers, their recovery keys, and the kits that they sponsor. */
+/**
+ * The recipients of a folder's keys: its readers, their recovery keys, and the recovery kits that they made or
+ * confirmed.
+ */
 export function recipientsIn(state: State, folder: string): PeerId[] {
   const readers = readersIn(state, folder)
   const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => readers.includes(owner))

@@ -1,5 +1,6 @@
-// Derives from the ledger which folders a recovery kit gets keys for, and when it needs a confirmation. Pure. A kit is
-// a recovery key for all folders that its sponsors read: the machine that created it and those that confirmed it.
+// Derives from the ledger which folders a recovery kit gets keys for, and when it needs a confirmation. Pure. A kit's
+// "sponsors" are the machine that created it and the machines that confirmed it. A kit is a recovery key for all
+// folders that its sponsors read.
 import { base32 } from 'multiformats/bases/base32'
 import type { PeerId } from '../../core/peer.ts'
 import { type Kit, levelIn, readersIn, roleIn, type State } from './state.ts'
@@ -22,8 +23,8 @@ export function kitsOpening(state: State, folder: string): string[] {
 }
 
 /**
- * True if no sponsor can read anything any more. `isGone` reports machines that have left a cluster without roles,
- * which the ledger does not record.
+ * True if every sponsor has left, was lost or forgotten, or is now a storage machine. `isGone` reports machines that
+ * have left a cluster without roles, which the ledger does not record.
  */
 export function isOrphaned(state: State, kit: Kit, isGone: (peer: PeerId) => boolean = () => false): boolean {
   const isLost = (peer: PeerId): boolean => state.folders.values().some(({ readers }) => readers.get(peer)?.isLost)

@@ -6,16 +6,20 @@ export const ledgerLimits = {
   /** The largest statement, `found` for the largest cluster with all its former members, takes about 160 KiB. */
   statementBytesMax: 256 * KiB,
   /**
-   * Statements accepted directly from one author that is not an admin, so that members cannot use up the admins' room.
+   * Statements accepted directly from one author that is not an admin, so that one member cannot use up
+   * `statementsMax`.
    */
   statementsPerMemberMax: 1_024,
   /** Every machine keeps all statements in memory, and their IDs must fit into one message. */
   statementsMax: 32_768,
   /** Keys in one statement; more are sent in several. */
   keysMax: 64,
-  /** Envelopes in one statement. With `keysMax` they stay below `statementBytesMax`. */
+  /**
+   * Envelopes (the keys, encrypted for one recipient) in one statement. With `keysMax` they stay below
+   * `statementBytesMax`.
+   */
   envelopesMax: 64,
-  /** Statements sent in one exchange: half of `limits.callBytesMax`. */
+  /** Bytes of statements sent in one exchange: half of `limits.callBytesMax`. */
   exchangeBytesMax: 1024 * KiB,
   /** Exchanges in one comparison; the rest follows in the next. */
   roundsMax: 16,
@@ -28,6 +32,6 @@ export const ledgerTimes = {
   pushMs: 5_000,
   /** Readers send missing folder keys in turn, this far apart, so that each sees whether the previous one has. */
   handOutMs: 3_000,
-  /** Changes wake the workers, so this is only a fallback. */
+  /** How often to check for folder keys to send. Changes wake the worker, so this is only a fallback. */
   idleMs: 3_600_000,
 } as const

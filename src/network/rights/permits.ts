@@ -5,7 +5,7 @@ import { type Action, actions, permissions } from '../../core/rights.ts'
 
 interface Write {
   key: string
-  /** Undefined for a removal. */
+  /** The record's new value; undefined for a removal. */
   value: Uint8Array | undefined
   author: PeerId
   atMs: number
@@ -24,7 +24,7 @@ function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean
   return permissions[action].least === 'admin' ? roles.wasAdmin(author, atMs) : !roles.wasStorage(author, atMs)
 }
 
-/** The rules for a key that apply both to readable records and to the vault. */
+/** The rules for a key that apply both to unencrypted records and to the vault. */
 function permitsKey(roles: Roles, write: Write): boolean {
   const owner = ownKeys.exec(write.key)?.[1]
   if (owner !== undefined) return owner === write.author

@@ -1,8 +1,9 @@
 // The graph of statements, and the state that follows from it. Machines that have the same statements have the same state,
 // whatever the order in which they got them. Pure, apart from the map that it keeps.
 //
-// A statement that takes a right away applies before everything concurrent with it, so a demoted machine gains nothing by
-// backdating. Of two admins who demote each other, the longer-standing one stays.
+// A statement that takes a right away applies before concurrent statements, except for higher-ranking restrictions and
+// their ancestors, so a demoted machine gains nothing by backdating. Of two admins who demote each other, the
+// longer-standing one stays.
 import { apply, emptyState, priorityOf, type Refusal, roleIn, type State } from './state.ts'
 import type { Statement } from './statement.ts'
 

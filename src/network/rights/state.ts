@@ -8,7 +8,10 @@ interface Machine {
   standing: Standing
   /** For an admin: a lower value means that it has been an admin for longer. */
   seniority: number
-  /** When it stopped being an admin, and when it stopped having access to readable content; 0 if it never had. */
+  /**
+   * When it stopped being an admin, and when it stopped having access to unencrypted content; 0 if it never had that
+   * right. Each is meaningful only once the right has ended.
+   */
   adminUntilMs: number
   memberUntilMs: number
 }
@@ -21,7 +24,7 @@ interface Access {
 
 export interface FolderAccess {
   readonly readers: ReadonlyMap<PeerId, Access>
-  /** By public key, the machine that printed a recovery key. */
+  /** Maps the public half of each recovery key to the machine that made the key. */
   readonly recovery: ReadonlyMap<PeerId, PeerId>
 }
 
@@ -37,7 +40,7 @@ export interface State {
   /** Undefined until roles are first used. */
   readonly machines: ReadonlyMap<PeerId, Machine> | undefined
   readonly folders: ReadonlyMap<string, FolderAccess>
-  /** By the ID of the statement that made each. */
+  /** The recovery kits, by the ID of the statement that made each. */
   readonly kits: ReadonlyMap<string, Kit>
 }
 
@@ -70,7 +73,9 @@ export function wasOnlyStorage(state: State, peer: PeerId): boolean {
   return !isMember(state, peer) && state.machines?.get(peer)?.memberUntilMs === 0
 }
 
-/** True for a machine that has left or was forgotten, and was an admin for as long as it could read. */
+/**
+ * True for a machine that has left or was forgotten, and whose last role with access to unencrypted content was admin.
+ */
 export function leftAsAdmin(state: State, peer: PeerId): boolean {
   const { adminUntilMs = 0, memberUntilMs } = state.machines?.get(peer) ?? {}
   return roleIn(state, peer) === undefined && adminUntilMs > 0 && adminUntilMs === memberUntilMs

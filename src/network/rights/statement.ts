@@ -1,5 +1,6 @@
-// The signed statements of which the ledger consists. Each names the statements that its author knew, so together they form a
-// hash graph from which nothing can be left out unnoticed. docs/internals/formats.md describes the encoding.
+// The signed statements of which the ledger consists. Each names as its parents the newest statements that its author
+// knew. Together they form a hash graph, in which a missing ancestor is noticed. docs/internals/formats.md describes
+// the encoding.
 import { sameBytes } from '../../base/bytes.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -33,7 +34,7 @@ const content = rows('statement', 'kind', {
   /** A new private folder, whose ID follows from this statement's. Its name is encrypted with its first key. */
   share: { name: bytes('name', 2 * limits.recordKeyBytesMax) },
   access: { folder, peer: peerId, level: word('access', levels) },
-  /** Each envelope has all of these keys. */
+  /** Distributes folder keys. Each envelope has all keys in `ids`, encrypted for one recipient. */
   keys: {
     folder,
     ids: list('list of keys', keyId, ledgerLimits.keysMax),
@@ -55,7 +56,7 @@ const bounds = { bytesMax: ledgerLimits.statementBytesMax, refuse: invalid }
 const body = row('statement', {
   author: peerId,
   parents: list('list of parents', statementId, ledgerLimits.statementsMax),
-  /** By the author's clock. It is never used to resolve conflicts. */
+  /** The time of signing, by the author's clock. It is never used to resolve conflicts. */
   atMs: count('time'),
   content,
 })

@@ -1,5 +1,6 @@
-// Keeps the ledgers of connected machines the same. It runs before a peer counts as a member, because a new machine proves its
-// admission by delivering the statements themselves: no admin need be online. A cluster with an empty ledger sends nothing.
+// Keeps the ledgers of connected machines the same. It runs before a peer counts as a member, because a new machine
+// proves its admission by delivering the statements themselves: no admin need be online. A machine with an empty ledger
+// starts no comparison.
 
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'

@@ -1,7 +1,7 @@
 // Announces to the DHT the roots that this peer provides, and renews the provider records before they expire. The roots
 // are kept in a durable table and processed by region of the keyspace (see sweep.ts); new roots take a faster path
-// (new-roots.ts). The cost grows with the size of the network, not with the number of roots, and a restart resumes
-// where the last run stopped.
+// (new-roots.ts). The number of lookups is bounded by the size of the network, however many roots there are, and a
+// restart resumes where the last run stopped.
 //
 // The announcer does not check that the blocks are stored. Withdrawing a root only stops its renewal: the servers'
 // records expire 48 hours after the last announcement.

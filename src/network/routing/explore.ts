@@ -1,6 +1,6 @@
-// Finds all DHT servers of a region: the smallest subtree around a key that has enough servers for every key in it.
-// That takes about two to four lookups, regardless of the number of keys. A region with a single key to announce needs
-// only the lookup of that key.
+// Finds all DHT servers of a region: the smallest subtree around a key that has enough servers for every key in it (see
+// keyspace.ts for subtrees). That takes about two to four lookups, regardless of the number of keys. A region with a
+// single key to announce needs only the lookup of that key.
 //
 // Answers are untrusted. A peer that invents servers can misdirect announcements, as in any Kademlia lookup, but can
 // cause only a bounded number of lookups and a bounded amount of computation.
@@ -29,7 +29,7 @@ export interface ExploreDeps {
   self: PeerId
   clock: Clock
   random: Random
-  /** Remembers every server that an answer has named. */
+  /** A cache to which the servers that lookups return are added. */
   known?: Lru<PeerId, Server> | undefined
 }
 

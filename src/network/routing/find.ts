@@ -1,8 +1,8 @@
 // Finds the providers of a CID. It checks the local store, then queries the holders in the cluster's records, the
 // connected peers and the DHT in parallel. Hubs are queried slightly later, or once the other sources have found
 // nothing, because the HTTP query reveals the CID to the hub and most searches have ended by then. Providers are
-// yielded as they arrive, once per source. A failing or silent source does not affect the others, and the search always
-// ends after `times.lookUpMs`.
+// yielded as they arrive, normally once per source. A failing or silent source does not affect the others, and the
+// search ends after `times.lookUpMs` at the latest.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'

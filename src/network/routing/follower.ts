@@ -1,7 +1,7 @@
 // Keeps provider records on their nearest DHT servers as servers join and leave. After a change it makes a pass over
 // the regions of the keyspace that have roots, and looks up their servers. If more than a quarter of a root's nearest
-// servers lack it, the root is announced to the ones lacking it. Nothing is sent while all servers of the last pass
-// stay connected and no new one appears.
+// servers lack it, the root is announced to the ones lacking it. After a successful pass, no further one runs while all
+// its servers stay connected and no new server appears.
 import { withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { Lru } from '../../base/lru.ts'

@@ -1,6 +1,6 @@
-// Queries all known hubs over HTTP in parallel: the configured ones, and connected ones that report the port of their
-// index. A hub that fails or sends invalid data is skipped for a while, and does not affect the others. No connection
-// is kept open, and nothing else depends on having hubs.
+// Queries up to `limits.hubsMax` hubs over HTTP in parallel: the configured ones, and connected ones that report the
+// port of their index. A hub that fails or sends invalid data is skipped for a while, and does not affect the others.
+// Searches also work without hubs.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -34,7 +34,7 @@ export interface HubState {
   /** Whether the hub was configured or discovered through a connection. */
   from: 'config' | 'connection'
   isWell: boolean
-  /** One sentence. */
+  /** The hub's response time or its problem, as a sentence. */
   sentence: string
 }
 

@@ -1,8 +1,8 @@
 // Publishes this peer's IPNS name and resolves other names through the DHT. A value is stored durably before it is
-// sent. Its sequence number never decreases, even on a new disk with the same key, as long as the DHT has the record.
-// DHT servers drop a value after 48 hours, and some let an older record replace a newer one, so a worker signs and
-// republishes the record much more often. After the peer stops, the last record is valid for its lifetime. Each peer
-// has one name; additional keys are not supported.
+// sent. The IPNS record's sequence number does not decrease, even on a new disk with the same key, as long as the DHT
+// has the record. DHT servers drop a value after 48 hours, and some let an older record replace a newer one, so a
+// worker signs and republishes the record much more often. After the peer stops, the last record is valid for its
+// lifetime. Each peer has one name; additional keys are not supported.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { IpnsInfo } from '../../api/names.ts'
@@ -34,7 +34,7 @@ import { lacksHolders, tagOf } from './sweep.ts'
 
 export interface IpnsDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
-  /** The record that this peer publishes. */
+  /** Stores the value that this peer publishes. */
   table: Table
   signer: Signer
   clock: Clock
@@ -54,7 +54,7 @@ interface Own {
   lifetimeMs: number
   /** When the user published the value. potluck versions before 0.5.0 did not store this. */
   publishedAtMs?: number
-  /** No server has taken it yet. */
+  /** True until a DHT server has accepted this value. */
   isPending?: boolean
 }
 

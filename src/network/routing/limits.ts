@@ -18,7 +18,7 @@ export const routingLimits = {
    * The longest prefix of a region, enough for 1,300,000 servers. Finding a key with it takes 2^16 hashes, or 60 ms.
    */
   exploreBitsMax: 16,
-  /** Publishers whose newest record is remembered, so that an older one cannot come back. */
+  /** Publishers whose newest record is remembered, so that a lookup does not return an older record. */
   ipnsRemembered: 1_024,
   /** A hub's response: enough for 100 peers with `limits.addressesPerPeerMax` addresses each. */
   hubAnswerBytesMax: 1 * MiB,

@@ -1,7 +1,8 @@
-// The durable table of roots that this peer announces: two small rows each, and nothing in memory. `root/POSITION`
-// stores when a root is due, and `due/TIME/POSITION` indexes roots by that time and their position. A region's roots
-// are due together, so finding them takes one range scan per due time. Changes are serialized, since each reads the
-// result of the previous one. If follower.ts is in use, `held/POSITION` lists the servers that have a root's record.
+// The durable table of roots that this peer announces: two or three small rows each, with only their counts kept in
+// memory. `root/POSITION` stores when a root is due, and `due/TIME/POSITION` indexes roots by that time and their
+// position. A region's roots are due together, so finding them takes one range scan per due time. Changes are
+// serialized, since each reads the result of the previous one. If follower.ts is in use, `held/POSITION` lists the
+// servers that have a root's record.
 import { decode, encode } from '@ipld/dag-cbor'
 import { Turns } from '../../base/turns.ts'
 import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'

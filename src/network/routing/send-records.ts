@@ -33,7 +33,7 @@ export interface SendResult {
   /** The number of servers assigned to the roots, including the failed ones. */
   servers: number
   failed: Server[]
-  /** Records that servers have taken. */
+  /** The number of provider records that servers accepted in this call. */
   records: number
 }
 

@@ -1,7 +1,7 @@
 // The pure decisions behind announcing: which subtree a lookup has fully covered, which servers get which keys, and
 // when a region is due again. A provider record belongs on the k servers nearest to its key, and one lookup returns
-// those for one key. A few lookups reveal all servers of a small subtree, and so the right servers for any number of
-// keys in it. Kubo's sweeping reprovider does the same
+// these servers for one key. A few lookups reveal all servers of a small subtree, and so the right servers for any
+// number of keys in it. Kubo's sweeping reprovider does the same
 // (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are explored again at every visit.
 import { backOffMs } from '../../base/backoff.ts'
 import { limits } from '../../core/limits.ts'
@@ -91,8 +91,8 @@ export function assign(roots: Root[], servers: Server[]): Assignment {
 
 /**
  * When the roots of a region are due again: each region has a time of its own within the cycle, by its place in the
- * keyspace, so that the work spreads evenly; `phase` (0 <= phase < 1) shifts it, so that peers do not all visit the same
- * servers at the same time. After `nowMs`, and at most one cycle after.
+ * keyspace, so that the work spreads evenly; `phase` (0 <= phase < 1) shifts it, so that peers do not all visit the
+ * same servers at the same time. The result is later than `nowMs`, by at most one cycle.
  */
 export function nextSlotMs(prefix: Prefix, phase: number, nowMs: number): number {
   const cycleMs = routingTimes.announceEveryMs

@@ -17,7 +17,7 @@ import { networkLimits } from '../limits.ts'
 
 interface Target {
   dial: string | PeerInfo
-  /** Undefined for an address without a PeerId, until a dial succeeds. */
+  /** The target's PeerId. Undefined for an address without one, until a dial succeeds. */
   peer: PeerId | undefined
   /** Bootstrap addresses and hubs are tried for ever; discovered peers are given up until they are discovered again. */
   isBootstrap: boolean
@@ -197,7 +197,7 @@ export class AutoDialer extends WakeableWorker {
     if (otherNetwork || target.failures >= failuresMost) this.#targets.delete(target.peer)
   }
 
-  /** Exponential backoff up to a minute, with jitter, so that peers do not all redial at once after an outage. */
+  /** Exponential backoff up to about a minute, with jitter, so that peers do not all redial at once after an outage. */
   #backOffMs(failures: number): number {
     const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
     return withJitter(backOffMs(failures + 1, redial), this.#random)

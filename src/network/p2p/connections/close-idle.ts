@@ -1,6 +1,6 @@
 // Closes idle connections of a private network when there are too many: every lookup opens some, and among hundreds of
-// peers everybody would end up connected to everybody. Only the side that dialed closes: it knows why it did, while the
-// other side may rely on the connection and would dial again.
+// peers everybody would end up connected to everybody. Only the side that dialed closes a connection: it knows whether
+// it still needs the connection, while the other side may rely on the connection and would dial again.
 
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'

@@ -1,7 +1,7 @@
 // The order in which a peer's addresses are dialed, one after the other: direct before relayed, and unlikely ones last,
 // since each attempt may cost seconds. A private address comes first if this machine is in that network, and after the
-// relays if not. Addresses that failed recently come last for a while, longer each time; none is left out.
-// A dial times out after a few dead addresses, so among failed addresses the least recently tried comes first.
+// relays if not. Addresses that failed recently come last for a while, longer each time, but stay in the list. A dial
+// times out after a few dead addresses, so among failed addresses the least recently tried comes first.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { backOffMs } from '../../../base/backoff.ts'

@@ -1,6 +1,6 @@
-// The limits on connections and on handshakes under way. Newcomers are not refused, because then silent connections
-// could keep everybody out. Instead a connection is evicted: one from the site that has more than its share, or the
-// least useful one. Members, bootstrap peers and relays are protected.
+// The limits on connections and on handshakes under way. At a limit, new connections are still accepted, because
+// otherwise silent connections could keep everybody out. Instead a connection is evicted: one from the site that has
+// more than its share, or the least useful one. Members, bootstrap peers and relays are protected.
 import type { Connection, Libp2p, MultiaddrConnection, Upgrader, UpgraderOptions } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import type { Scope } from '../../../base/scope.ts'

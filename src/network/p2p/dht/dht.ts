@@ -135,9 +135,9 @@ export class Libp2pDht implements Dht {
   }
 
   /**
-   * Resolves when the server has processed all keys. Each batch ends with a FIND_NODE, whose response acknowledges the
-   * batch and keeps us from sending faster than the server writes. Takes keys from `dhtKeys`. Rejects like
-   * `Network.open`, or with STREAM_BROKEN.
+   * Announces this peer to a server as a provider of the keys. Resolves when the server has processed them. Each batch
+   * ends with a FIND_NODE, whose response acknowledges the batch and keeps us from sending faster than the server
+   * writes. Takes keys from `dhtKeys`. Rejects like `Network.open`, or with STREAM_BROKEN.
    */
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
     if (multihashes.length === 0) return

@@ -19,8 +19,8 @@ export class LookupPath {
   }
 
   /**
-   * Steps to the server nearest to the key, for `closest`, or to the one that first named a provider, for
-   * `findProviders`: 0 when this peer knew one itself. Undefined when nothing was found.
+   * For `closest`, the hops to the server nearest to the key. For `findProviders`, the hops to the first server that
+   * named a provider, or 0 if this peer already knew a provider. Undefined when nothing was found.
    */
   get hops(): number | undefined {
     return this.#hops

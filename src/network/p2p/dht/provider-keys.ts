@@ -1,7 +1,7 @@
 // Lets this peer's DHT server keep provider records for every kind of multihash. kad-dht decodes the key of
 // ADD_PROVIDER and GET_PROVIDERS as a CID, which succeeds only for SHA-256 because such a multihash is also a CIDv0.
-// For any other it resets the stream. It files records by multihash, so handing it the key wrapped in a CIDv1 is
-// enough.
+// For any other hash, kad-dht resets the stream. It indexes provider records by multihash, so handing it the key
+// wrapped in a CIDv1 is enough.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { codecs } from '../../../core/block.ts'

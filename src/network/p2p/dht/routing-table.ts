@@ -66,7 +66,7 @@ export function neededContacts(own: Uint8Array, contacts: readonly KadContact[])
   return needed
 }
 
-/** Takes a peer that does not answer out of the table. */
+/** Removes a disconnected or unresponsive peer from the routing table. */
 export async function forget(table: Pick<KadTable, 'remove'>, peer: Libp2pPeerId): Promise<void> {
   // The peer store may have forgotten it already, or be closed.
   await table.remove(peer).catch(() => {})

@@ -15,7 +15,7 @@ export class SelfLookup implements Worker {
   readonly #clock: Clock
   #lookups = 0
 
-  /** `self` is the key whose place in the DHT is this peer's. */
+  /** `self` is this peer's own DHT key: its PeerId as a multihash. */
   constructor({ dht, self, clock }: { dht: Pick<Dht, 'size' | 'closest'>; self: Uint8Array; clock: Clock }) {
     this.#dht = dht
     this.#self = self

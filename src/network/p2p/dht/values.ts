@@ -1,6 +1,6 @@
 // Values in the DHT, read and written server by server. libp2p's own read fails if it cannot update a server that has
 // an outdated value, and its own write does not say how many servers stored the value. As a server, this peer validates
-// values and never replaces an IPNS record by an older one, which libp2p would.
+// values and rejects an IPNS record that is older than the stored, unexpired one, which libp2p would overwrite.
 import { Key } from 'interface-datastore'
 import { base32 } from 'multiformats/bases/base32'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -30,7 +30,7 @@ export interface ValueNetwork {
   prefix: string
 }
 
-/** True if the server took the value in one of the networks. */
+/** Sends a value to a server. True if the server accepted it in at least one of the DHTs. */
 export async function sendValue(
   deps: DhtValuesDeps,
   server: PeerInfo,

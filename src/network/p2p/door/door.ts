@@ -41,7 +41,10 @@ export class Door {
     this.#identity = identity
   }
 
-  /** `service` is a protocol name. The returned function ends the service and drops its visitors. */
+  /**
+   * Registers the handler for `service`, a protocol name. The returned function ends the service and drops its
+   * visitors.
+   */
   handle(service: string, handler: DoorHandler): () => void {
     if (this.#services.has(service)) throw new Error(`${service} already has a handler`)
     const entry: Service = { handler, visitors: new Set() }

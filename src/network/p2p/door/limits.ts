@@ -1,15 +1,22 @@
-// Limits of the door, the listener for peers without the cluster secret. Anybody who can reach the port can use it.
+// Limits of the door, the listener for peers without the cluster secret ("visitors"). Anybody who can reach the port
+// can use the door.
 
 export const doorLimits = {
   /** Visitors that no handler has accepted yet. One more evicts the oldest from the busiest network (`siteOf`). */
   waitingMax: 16,
   /** Accepted visitors at a time. Each may have a full stream window in memory. */
   acceptedMax: 8,
-  /** From the first byte until a handler accepts. Long enough for a handshake and one request over a slow link. */
+  /**
+   * Timeout from a visitor's first byte until a handler accepts it. Long enough for a handshake and one request over a
+   * slow link.
+   */
   acceptMs: 20_000,
-  /** For connecting, the handshake and selecting a service. */
+  /** A visitor's timeout for connecting, the handshake and selecting a service. */
   knockMs: 15_000,
-  /** Concurrent visitors forwarded to other members. Below `acceptedMax`, so that they cannot block a recovery. */
+  /**
+   * Concurrent visitors forwarded to other members. Below `acceptedMax`, so that they cannot block a machine that uses
+   * a recovery key.
+   */
   forwardedMax: 4,
   /** Timeout for a whole forwarded visit. The target's door drops a visitor without a valid ticket much sooner. */
   forwardMs: 90_000,

@@ -26,7 +26,7 @@ const silent: Logger = Object.assign(() => {}, { error: ignore, trace: ignore, e
 export const silentLogger: ComponentLogger = { forComponent: () => silent }
 
 export interface Session {
-  /** Proven by Noise. */
+  /** The remote peer, as authenticated by Noise. */
   peer: PeerId
   muxer: StreamMuxer
   /** True while something that was sent has not been passed to the socket. */

@@ -1,5 +1,6 @@
-// A channel as a connection, for a visitor that another member forwards. The visitor and the peer behind that member run their
-// own Noise handshake inside it, so the member passes on only ciphertext.
+// Wraps a channel as a libp2p connection, for a visitor (a machine without a cluster key) that a member forwards to
+// another peer's door. The visitor and that peer run their own Noise handshake inside the channel, so the member passes
+// on only ciphertext.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'

@@ -1,5 +1,5 @@
 // Broadcasts signed messages to a topic's subscribers with gossipsub. Messages can be lost, so a component that needs
-// all of them must also reconcile. In a private network they are encrypted: a hub forwards them but cannot read them.
+// all of them must also reconcile. In a private network they are encrypted: a hub that forwards them cannot read them.
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import { Listeners } from '../../../base/listeners.ts'
 import type { Log } from '../../../base/log.ts'

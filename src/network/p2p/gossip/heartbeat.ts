@@ -1,5 +1,5 @@
-// Runs gossipsub's heartbeat and the decay of its scores, in place of two timers of its own that would wake an idle peer every second.
-// Messages do not wait for a heartbeat: it only maintains the mesh and the caches.
+// Runs gossipsub's heartbeat and the decay of its scores, in place of gossipsub's own two timers, which would wake an
+// idle peer every second. Messages do not wait for a heartbeat: it only maintains the mesh and the caches.
 import type { Worker } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
 import { type Gossip, runHeartbeat } from '../libp2p/internals.ts'

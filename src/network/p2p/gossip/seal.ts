@@ -1,6 +1,6 @@
-// Encryption of broadcasts. They pass through hubs, which are not members, so members encrypt them with a key that only
-// members have: ChaCha20-Poly1305 (RFC 8439) with a random nonce, bound to topic and author. This also keeps
-// non-members from publishing.
+// Encryption of broadcasts. They may pass through hubs that are not members, so members encrypt them with a key that
+// only members have: ChaCha20-Poly1305 (RFC 8439) with a random nonce, bound to topic and author. It also lets members
+// reject broadcasts from non-members.
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 
 const nonceBytes = 12

@@ -1,17 +1,24 @@
-// AES-256-GCM for the transport messages of Noise, between two members whose processors both have AES instructions. The handshake
-// and the framing stay as they are. The offer travels in the handshake's encrypted payload, so nobody on the path can remove it.
+// AES-256-GCM for the transport messages of Noise, between two peers of a private network whose processors both have
+// AES instructions. The handshake and the framing stay as they are. A peer's offer to use AES travels in the
+// handshake's encrypted payload, so nobody on the path can remove it.
 import { createCipheriv, createDecipheriv, createHmac, createSecretKey, type KeyObject } from 'node:crypto'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { type NoiseComponents, type NoiseInit, noise } from '@libp2p/noise'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { afterHandshakes } from './internals.ts'
 
-/** Listed after the stream muxers, where a peer ignores names that it does not know. */
+/**
+ * The name by which a peer offers AES. It is listed after the stream muxers, where a peer ignores names that it does
+ * not know.
+ */
 const offer = 'potluck-aes-256-gcm-1'
 const tagBytes = 16
 /** A message up to this size is joined before encryption: the copy is cheaper than one cipher call per piece. */
 const joinedBytesMax = 4_096
-/** At most 64 GiB. RFC 8446, section 5.5, allows about 360 GiB for one key. */
+/**
+ * A key is replaced after this many messages, which hold at most 64 GiB. RFC 8446, section 5.5, allows about 360 GiB
+ * for one key.
+ */
 const messagesPerKey = 2 ** 20
 
 type Bytes = Uint8Array | Uint8ArrayList
@@ -34,7 +41,10 @@ export function noiseWithAes(init: NoiseInit): (components: NoiseComponents) => 
   }
 }
 
-/** The messages of one direction, in order. Each key is derived from the one before, and the first from that of Noise. */
+/**
+ * Encrypts or decrypts the messages of one direction, in order. Each key is derived from the one before, and the first
+ * from that of Noise.
+ */
 export class AesDirection {
   readonly #nonce = Buffer.alloc(12)
   readonly #messagesPerKey: number

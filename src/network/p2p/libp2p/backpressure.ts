@@ -3,8 +3,9 @@
 // waiting for it. A limit that resets streams would lose those messages unnoticed.
 //
 // The backlog consists of streams on which the peer has finished sending, unread bytes, unsent replies, and a fixed
-// amount of memory per open stream. None of these needs more data from the peer to complete. The larger the backlog of
-// all connections, the lower the limit for each. A connection that stays paused misses its pings and is closed.
+// amount of memory per open stream. Streams that have ended, unread bytes and replies can be processed without more
+// data from the peer. The larger the backlog of all connections, the lower the limit for each. A connection that stays
+// paused misses its pings and is closed.
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import type { Clock } from '../../../base/clock.ts'
 import { unreadBytesOf } from '../channel.ts'

@@ -1,6 +1,7 @@
 // libp2p's datastore over a Table, so that the peer store and the records of the DHT survive a restart. libp2p writes
-// all the time, and all of it can be learned from other peers again, so writes are batched about once a second; a crash
-// may lose the last ones. Untrusted peers control the data, so the numbers of values, peers and records are limited.
+// all the time, and all of it can be learned from other peers again, so writes are batched about once a second. While
+// this peer is idle, peer store updates wait longer. A crash loses the pending writes. Untrusted peers control the
+// data, so the numbers of values, peers and records are limited.
 import { NotFoundError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { BaseDatastore } from 'datastore-core'
@@ -29,7 +30,7 @@ export class TableDatastore extends BaseDatastore {
   readonly #log: Log
   readonly #activity: DatastoreDeps['activity']
   #stopWaiting: (() => void) | undefined
-  /** Not yet in the table; undefined is a deletion. */
+  /** Writes that are not in the table yet. An undefined value is a deletion. */
   #pending = new Map<string, Uint8Array | undefined>()
   #pendingBytes = 0
   #writing = new Map<string, Uint8Array | undefined>()

@@ -1,5 +1,5 @@
-// All access to libp2p's private APIs, which any libp2p version may change. Most are checked once when the host opens:
-// a missing one would otherwise show much later, for example as connections that close for no reason.
+// Typed access to libp2p's private APIs, which any libp2p version may change. Most are checked once when the host
+// opens: a missing one would otherwise show much later, for example as connections that close for no reason.
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'

@@ -1,8 +1,9 @@
-// Noise without a copy of every message. libp2p's record layer joins the pieces of each message into a buffer for the
-// plaintext, which only one of its two ciphers uses, and that for small messages alone.
+// Wraps libp2p's Noise encryption so that it does not copy every message. libp2p's record layer joins the pieces of
+// each message into a buffer for the plaintext, although only the cipher implementation for small messages uses that
+// buffer.
 //
-// It also emits each message separately, and detects the end of its input by catching an exception. This module
-// decrypts all received messages in one pass.
+// The record layer also emits each message separately, and detects the end of its input by catching an exception. This
+// module decrypts all received messages in one pass.
 
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
 import { type NoiseComponents, noise } from '@libp2p/noise'

@@ -115,7 +115,7 @@ export async function createNode(
     ],
     streamMuxers: [withBackpressure(withOptimisticStreams(yamuxWithWindows()), deps)],
     connectionManager: connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
-    // connections/keepalive.ts does this at less cost.
+    // connections/keepalive.ts detects dead connections at less cost.
     connectionMonitor: { enabled: false },
     // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
     // addresses after an hour even while it is connected. The datastore limits the number of peers instead.
@@ -226,7 +226,7 @@ const anyKad = { allowQueryWithZeroPeers: true, initialQuerySelfInterval: networ
 const localKad = { ...anyKad, clientMode: false, peerInfoMapper: passthroughMapper }
 
 // By default a lookup follows ten disjoint paths with ten queries at once on each, as a defence against lying peers,
-// and so queries every peer that it knows near the key. Members do not lie, so one path is enough, and its first few
+// and so queries every peer that it knows near the key. Members are trusted, so one path is enough, and its first few
 // queries, to the nearest servers, usually find a provider.
 const privateKads: KadInit[] = [
   {

@@ -1,5 +1,5 @@
-// The addresses of a hole punch: the one that we announce, and those of another peer that may be dialed. Without that
-// filter anybody could have us dial any machine of our network. Pure.
+// The addresses of a hole punch: the one that we announce, and those of another peer that may be dialed. The filter
+// keeps other peers from making us dial private addresses outside the given networks. Pure.
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { tcpEndpoint } from '../addresses.ts'

@@ -1,7 +1,7 @@
 // Replaces relayed connections by direct ones: when another peer has connected to us through a relay, this dials it
-// directly or punches a hole (dcutr.ts), and it answers peers that we have connected to. Failed attempts are repeated
-// with a backoff while the relayed connection is open, and traffic uses the relay meanwhile. After a success, the
-// relayed connection is closed following a grace period.
+// directly or punches a hole (dcutr.ts), and it answers the hole-punch requests of peers that we have connected to.
+// Failed attempts are repeated with a backoff while the relayed connection is open, and traffic uses the relay
+// meanwhile. After a success, the relayed connection is closed following a grace period.
 
 import { isIP } from 'node:net'
 import type { Connection, IdentifyResult, Libp2p, Stream } from '@libp2p/interface'
@@ -249,8 +249,8 @@ export class Puncher {
     }
   }
 
-  // Dials all addresses in parallel. The rest are not canceled when one connects, because the two sides might disagree
-  // about which was first. An inbound direct connection from the peer also counts as success.
+  // Dials all addresses in parallel. The other dials are not canceled when one connects, because the two sides might
+  // disagree about which was first. An inbound direct connection from the peer also counts as success.
   async #dial(peer: PeerId, addresses: Multiaddr[], how: Dialing & { signal: AbortSignal }): Promise<void> {
     const ways = addresses.map((to) => this.#dialOn(peer, tcpAddress(to, peer), how))
     try {

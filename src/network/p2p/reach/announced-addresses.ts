@@ -1,5 +1,5 @@
-// Puts together the addresses that this peer announces, in the order in which others dial them: direct ones that work
-// from anywhere, those of its own network, IPv6, which home routers mostly block, then its relays and the rendezvous.
+// Puts together the addresses that this peer announces, most useful first: public addresses, local network addresses,
+// IPv6 (which home routers mostly block), relays, the rendezvous, and any further WebSocket addresses.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isRendezvous } from '../../../core/rendezvous.ts'

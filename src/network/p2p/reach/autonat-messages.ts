@@ -17,7 +17,7 @@ export interface DialQuestion {
 
 export interface DialResult {
   status: number
-  /** Binary multiaddr that worked. */
+  /** The binary multiaddr at which the dial succeeded. */
   address?: Uint8Array | undefined
 }
 

@@ -86,7 +86,10 @@ export function trustedAddresses(worked: readonly string[], observed: string, as
   return worked.slice(0, networkLimits.dialBackAddressesMax).filter(isOurs)
 }
 
-/** Selects the requested addresses that we may dial, given the IP address (`observed`) that the request came from. */
+/**
+ * The addresses to dial back: the requested ones that we may dial, and each requested port at `observed`, the IP
+ * address that the request came from.
+ */
 export function ownAddresses(named: readonly string[], observed: string, interfaces: readonly string[]): string[] {
   const found = new Set<string>()
   const ports = new Set<number>()

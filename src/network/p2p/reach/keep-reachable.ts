@@ -1,5 +1,6 @@
 // Starts the components that keep this peer reachable: reachability checks, the relay server if it can be dialed, relay
-// reservations if it cannot, and pings. This file only wires them to each other and to libp2p's events.
+// reservations if it cannot, and pings. This file wires them to each other and to libp2p's events, and reports their
+// combined status.
 
 import type { Connection, Libp2p, PeerId as Libp2pPeerId } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'

@@ -40,7 +40,7 @@ export async function probeAddress(
   })
 }
 
-/** Drops everything after the next message. */
+/** Lets the socket send one more message, and discards all later writes. */
 function sendOnce(socket: MultiaddrConnection): void {
   const inner = rawStream(socket)
   const sendData = inner.sendData.bind(inner)

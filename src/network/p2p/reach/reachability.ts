@@ -1,6 +1,6 @@
 // Finds out whether this peer can be dialed: a Worker that asks some connected peers to dial back, again when addresses
 // or networks change, and now and then. Addresses that worked are announced, which makes manually forwarded ports
-// usable. The latest result of each connected peer counts.
+// usable. The latest result of each connected peer counts, except that a single failure after a success is ignored.
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { multiaddr } from '@multiformats/multiaddr'

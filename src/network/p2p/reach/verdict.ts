@@ -6,7 +6,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { isLocalIp } from '../ip.ts'
 
 export interface Reach {
-  /** `unknown` until somebody has dialed back. */
+  /** How others reach this peer; `unknown` while there is no evidence either way. */
   kind: 'direct' | 'relayed' | 'unreachable' | 'unknown'
   /** What this peer announces. */
   addresses: string[]
@@ -31,9 +31,9 @@ export interface DialBackResult {
 export type Verdict = 'dialable' | 'undialable' | 'unknown'
 
 /**
- * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise one is needed for every
- * IP address at which peers saw this one, because a local success says nothing about what the router lets in. Other
- * failures for the same address are ignored. Strangers may lie, so in the open network the majority decides.
+ * Whether this peer can be dialed. One success from a public IPv4 network is enough. Otherwise a success is needed for
+ * every IP address at which peers saw this one, because a local success says nothing about what the router lets in.
+ * Other failures for the same address are ignored. Strangers may lie, so in the open network the majority decides.
  */
 export function verdictOf(
   results: readonly DialBackResult[],

@@ -1,4 +1,4 @@
-// A stream through a relay as a connection, so that libp2p encrypts and multiplexes it like any other. It passes
+// Wraps a stream through a relay as a connection, so that libp2p encrypts and multiplexes it like any other. It passes
 // backpressure on, and counts the bytes and seconds that the relay still allows.
 import type { AbortOptions, ConnectionLimits, MultiaddrConnection, Stream } from '@libp2p/interface'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'

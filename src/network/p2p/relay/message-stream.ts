@@ -1,5 +1,5 @@
-// HOP and STOP messages on a stream, each with its length in front and limited in size. Afterwards the stream is taken
-// back, with any bytes after the last message still unread.
+// Reads and writes the relay protocol's HOP and STOP messages on a stream, each length-prefixed and limited in size.
+// Afterwards `take` returns the raw stream, with any bytes after the last message still unread.
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { networkLimits } from '../limits.ts'

@@ -1,6 +1,7 @@
 // The messages of circuit relay v2: HOP between a peer and its relay, STOP between a relay and the peer that it
-// connects to. Anything malformed is an error, unknown fields are ignored. Vouchers are optional in the specification,
-// nobody checks them, and they are left out. Source: https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
+// connects to. Anything malformed is an error, unknown fields are ignored. Reservation vouchers are optional in the
+// specification, and are neither sent nor checked. Source:
+// https://github.com/libp2p/specs/blob/master/relay/circuit-v2.md
 import { bytesField, fields, firstField, varintField } from '../../../base/protobuf.ts'
 import { limits } from '../../../core/limits.ts'
 import { NetError } from '../errors.ts'

@@ -27,7 +27,7 @@ import type { Reservation } from './transport.ts'
 type Grant = ReservationReply & { isLimited?: boolean }
 
 export interface ReservationsDeps {
-  /** Current reservations. Relayed connections are accepted only from these relays. */
+  /** Current reservations, by relay. Relayed connections are accepted only from these relays. */
   reservations: Map<PeerId, Reservation>
   /** Open connections. */
   connections: () => Connection[]
@@ -153,7 +153,7 @@ export class Reservations extends WakeableWorker {
     return keyed.sort((a, b) => a.key - b.key)
   }
 
-  /** Relays that can be reached in this network only. */
+  /** The current relays that have only local addresses, except chosen hubs and `bridges`. */
   #localRelays(): PeerId[] {
     const local = [...this.#deps.reservations].filter(([, { addresses }]) => addresses.every(isLocalAddress))
     const { isChosen, bridges } = this.#deps

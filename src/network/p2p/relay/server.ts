@@ -1,6 +1,7 @@
 // This peer as a relay: it grants reservations to peers that cannot be dialed, and connects others to them. Members of
-// a private network, and the peers that the operator lists in an open one, are limited only in rate and connections.
-// Strangers get the limits of libp2p's relays, and are counted separately. A reservation ends with its connection.
+// a private network, and the peers that the operator lists in an open one, are limited in rate and in the number of
+// reservations and circuits (relayed connections), but not in a circuit's duration or size. Strangers get the limits of
+// libp2p's relays, and are counted separately. A reservation ends when it expires or its peer disconnects.
 
 import type { Connection, Stream } from '@libp2p/interface'
 import type { ConnectionManager, Registrar } from '@libp2p/interface-internal'
@@ -157,7 +158,8 @@ export class RelayServer {
     const peer = remotePeerOf(connection)
     const terms = this.#termsOf(peer)
     const origin = { site: limitedSiteOf(connection), isWebSocket: isWebSocket(connection.remoteAddr) }
-    // Browsers have their own quota, or long-lived peers would take every slot. One site may use half of a quota.
+    // WebSocket clients, such as browsers, have their own quota, or long-lived peers would take every slot. One site
+    // may use half of a quota.
     const others = this.reservedPeers()
       .flatMap((other) => (other !== peer && this.#termsOf(other) === terms ? this.#reservations.get(other)! : []))
       .filter((other) => other.isWebSocket === origin.isWebSocket)

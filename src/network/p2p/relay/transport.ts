@@ -95,7 +95,7 @@ export class CircuitTransport implements Transport {
     return addresses.filter((address) => relayOfAddress(address) !== undefined)
   }
 
-  /** Reservations are requested, not listened for. */
+  /** This transport listens on no address: inbound connections arrive through reservations. */
   listenFilter(): Multiaddr[] {
     return []
   }

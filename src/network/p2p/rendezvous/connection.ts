@@ -1,5 +1,5 @@
-// A stream of hyperdht as a connection, so that the door and libp2p treat it like a TCP socket. hyperdht's own encryption
-// proves nothing to potluck: the Noise handshake with the cluster secret runs inside it.
+// Wraps a hyperdht stream as a connection, so that the door and libp2p treat it like a TCP socket. hyperdht's own
+// encryption proves nothing to potluck: potluck's own Noise handshake runs inside the stream.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'

@@ -1,5 +1,6 @@
-// The libp2p transport for rendezvous addresses. While it is off it dials nothing and hyperdht is not loaded. It uses
-// only the bootstrap nodes of this machine's setting, whichever ones another peer's address names.
+// The libp2p transport for rendezvous addresses. While it is off it dials nothing, and hyperdht is loaded only when it
+// is first turned on. It uses only the bootstrap nodes of this machine's setting, whichever ones another peer's address
+// names.
 import { createHmac } from 'node:crypto'
 import {
   type Connection,
@@ -108,7 +109,7 @@ export class RendezvousTransport implements Transport {
     if (setting !== 'off' && setting === this.#setting) this.#session ??= this.#open(setting)
   }
 
-  /** Without the `/p2p/` tail. */
+  /** This peer's rendezvous address, without the `/p2p/` tail. Empty while the rendezvous is off. */
   addresses(): Multiaddr[] {
     return this.#session ? [this.#session.address] : []
   }

@@ -14,7 +14,7 @@ export function worksElsewhere(address: string): boolean {
 
 /**
  * `own` and the result end in `/p2p/ID`. Addresses that work from other networks come before private ones. Within each
- * of these classes, a member's best address comes before another's second.
+ * of these classes, every member's best address comes before any member's second best.
  */
 export function furtherAddresses(own: readonly string[], others: readonly PeerInfo[]): string[] {
   const networks = new Set(own.map(networkOf))

@@ -1,6 +1,6 @@
-// Invite lines, which are all that another machine needs to join: `potluck1-`, then base64url of dag-cbor and a
-// checksum, so that a damaged line is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token in
-// place of the secret.
+// Encodes and decodes invites. An invite is `potluck1-` (`potluckhub1-` for a hub), then base64url of dag-cbor and a
+// checksum, so that a damaged invite is refused. A cluster with roles uses tickets instead: `potluck2-`, with a token
+// in place of the secret.
 import { createHash } from 'node:crypto'
 import * as dagCbor from '@ipld/dag-cbor'
 import * as inviteAdvice from '../../../advice/invites.ts'
@@ -18,7 +18,7 @@ export interface Invite {
   key: { kind: 'member' | 'hub'; bytes: Uint8Array }
   /** The number of rotations before this secret. */
   generation: number
-  /** Multiaddrs, with `/p2p/` tail, of peers to meet the others through. */
+  /** Multiaddrs, with `/p2p/` tail, of the peers that the joining machine dials first. */
   addresses: string[]
   /** Additional addresses, which earlier potluck versions ignore; see invite-addresses.ts. */
   further?: readonly string[] | undefined
@@ -29,11 +29,11 @@ export interface Invite {
 /** An invite without the secret. The joining machine presents `token` to the admin that issued it. */
 export interface Ticket {
   token: Uint8Array
-  /** Only informs the joining machine. The issuer grants the role that it has stored. */
+  /** The offered role, only to inform the joining machine. The issuer grants the role that it has stored. */
   role: Role
   /** Multiaddrs of the issuer, with `/p2p/` tail. */
   addresses: readonly string[]
-  /** Included only if an address is relayed, because the relay requires this key. */
+  /** The cluster's network key. Included only if an address is relayed, because the relay requires this key. */
   networkKey: Uint8Array | undefined
   /** The issuer's rendezvous, and members that forward to the issuer. */
   further?: readonly string[] | undefined

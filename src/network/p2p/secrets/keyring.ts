@@ -18,7 +18,7 @@ import { hubToken, securityProtocol } from './keys.ts'
 import type { Secrets } from './secrets.ts'
 import { type ValidSecret, ValidSecrets } from './valid-secrets.ts'
 
-/** In the open network nobody is a member of anything: each peer is a cluster of one. */
+/** The admission for the open network, which has no cluster secret: it makes no proofs and accepts none. */
 export const noAdmission: Admission = { proof: () => undefined, proves: () => false }
 
 export class Keyring implements Admission {
@@ -123,7 +123,10 @@ export class Keyring implements Admission {
     return seal(gossipKey, this.#random.bytes(12), { topic, from: this.#self }, plain)
   }
 
-  /** Decrypts a broadcast. Undefined unless its author is a member. */
+  /**
+   * Decrypts a broadcast. Undefined unless it was encrypted with the current secret, or with a previous one that still
+   * admits its author.
+   */
   unseal(topic: string, from: PeerId, sealed: Uint8Array): Uint8Array | undefined {
     for (const { keys, old } of this.#valid.list()) {
       if (!keys.gossipKey || (old && !old.members.has(from))) continue

@@ -1,7 +1,7 @@
 // Keys derived from the cluster secret (32 random bytes); none reveals the secret or another key. The network key is
 // the prologue of Noise's handshake, under a protocol name with a short key id: strangers cannot complete the
 // handshake, and peers of another cluster learn at once that they are in the wrong one. The member key proves
-// membership to a connected peer. This is access control: an active dialer learns our PeerId and nothing more.
+// membership to a connected peer. This is access control: it does not hide our PeerId from a stranger who dials us.
 import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../../base/random.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -48,7 +48,7 @@ export function hubKeys(networkKey: Uint8Array): ClusterKeys {
 }
 
 /**
- * The token with which a light client accesses a hub's index over HTTP. Every holder of the network key can derive it,
+ * The token with which a light client accesses a hub's index over HTTP. Every peer with the network key can derive it,
  * including a hub. It does not allow connecting to the network, and reveals nothing about the keys.
  */
 export function hubToken(networkKey: Uint8Array): string {

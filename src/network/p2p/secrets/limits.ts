@@ -6,7 +6,7 @@ const KiB = 1024
 export const rotationLimits = {
   /** How long an admin waits before replacing a secret that does not match the roles. Another admin may be doing so. */
   repairDelayMs: 30_000,
-  /** How often to check whether a newly connected peer has proved membership. It may need the new key to work. */
+  /** How often to check whether a newly connected peer has proved membership. It may be waiting for the new secret. */
   arrivalMs: 500,
   /**
    * How many generations of the secret an admin may skip to outrank the rotation of a former admin. Far below
@@ -19,7 +19,10 @@ export const rotationLimits = {
   /** Maximum length of an encoded invite. */
   inviteCharactersMax: 4_096,
   invitesInMessageMax: 8,
-  /** How far ahead a new secret's generation may be. It allows for missed rotations, but not exhausting the counter. */
+  /**
+   * How far ahead a new secret's generation may be. It allows for missed rotations, but keeps a peer from exhausting
+   * the counter.
+   */
   generationsAheadMax: 1_024,
   /** Maximum size of the message that gives a hub a new key. It lists the PeerIds of all members. */
   hubKeyBytesMax: 64 * KiB,

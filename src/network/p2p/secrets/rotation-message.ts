@@ -1,6 +1,6 @@
 // The wire and storage format of a rotation of the cluster secret: its body and its author's signature. Once roles are
 // in use, the author also signs a form for storage machines, which has the network key in place of the secret. That
-// form can be derived from the full one, so the message includes only its signature.
+// form can be derived from the full one, so the full message adds only the storage form's signature.
 import { sha256 } from '../../../core/block.ts'
 import type { Signer } from '../../../core/ports.ts'
 import { bytes, count, exactBytes, map, maybe, message, peerId } from '../../../core/shapes.ts'

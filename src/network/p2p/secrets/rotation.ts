@@ -1,6 +1,6 @@
 // Rotation of the cluster secret. One member creates a secret, signs it with its list of recipients, adopts it and
 // offers it to the others. Every member passes it on, so a member that was offline can get it from any other. A secret
-// is sent only to proven members that the rotation names, over an encrypted connection.
+// is sent only to its recipients, over an encrypted connection that authenticates their PeerId.
 //
 // Of two concurrent rotations one wins everywhere (`outranks`). If the loser excluded a peer that the winner did not,
 // the loser's author rotates again. With roles, only admins rotate, and rotation-rights.ts decides which peers get the
@@ -60,7 +60,10 @@ export interface Rotated {
   generation: number
   /** Members that have the new secret. */
   reached: PeerId[]
-  /** Members that did not answer. Unless a peer was excluded, they can catch up until the old secret expires. */
+  /**
+   * Members that did not answer or refused the secret. Unless a peer was excluded, they can catch up until the old
+   * secret expires.
+   */
   missed: PeerId[]
 }
 
@@ -314,7 +317,10 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     return receivers.filter((peer) => peer !== this.#deps.network.self && !this.#upToDate.has(peer) && canGive(peer))
   }
 
-  /** With roles, these are all admitted peers that are not excluded, even if the rotation does not list them. */
+  /**
+   * The peers that should get a rotation. With roles, these are all admitted peers that are not excluded, even if the
+   * rotation does not list them.
+   */
   #receivers({ members, excluded, roles }: Rotation): readonly PeerId[] {
     if (!this.#ledger.hasRoles) return [...members, ...(roles?.storage ?? [])]
     return this.#ledger

@@ -1,7 +1,8 @@
 // The secrets of a cluster as one peer holds them: the current one, and previous ones that are still accepted for a
-// while. Rotation replaces the current secret. The previous one then admits only peers that were members at that time,
-// until it expires. A hub has the network key alone: it completes handshakes and relays, and proves no membership. A
-// storage machine has the same key, and is a member because the ledger says so.
+// while. Rotation replaces the current secret. The previous one then admits, until it expires, only the peers that were
+// members at that time and, if nobody was excluded, bootstrap peers. A hub has the network key alone: it completes
+// handshakes and relays, and proves no membership. A storage machine has the same key, and is a member because the
+// ledger says so.
 //
 // Secrets are immutable values. A member's secret that was never rotated is stored as its bare 32 bytes, as in older
 // potluck versions. Everything else is stored as a tag followed by dag-cbor.
@@ -45,7 +46,10 @@ export interface PreviousSecret {
   members: readonly PeerId[]
   /** Whether bootstrap peers may also connect with it, such as a hub that does not have the new key yet. */
   bootstrap: boolean
-  /** Set only if it differs from the current key's kind, because this member was a storage machine at the time. */
+  /**
+   * The kind of this key. Set only if it differs from the current key's kind, because this member was a storage machine
+   * at the time.
+   */
   kind?: 'storage' | undefined
   /** On a hub: storage machines that may also connect with it. Unlike `members`, they cannot announce the next key. */
   storage?: readonly PeerId[] | undefined
@@ -90,7 +94,7 @@ export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
   return kind === 'member' ? deriveKeys(bytes) : hubKeys(bytes)
 }
 
-/** An invite line for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
+/** An invite for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
 export function inviteLine(
   secrets: Secrets,
   { hub, ...rest }: { hub: boolean } & Omit<Invite, 'key' | 'generation'>,
@@ -110,7 +114,10 @@ export function keyOfRotation({ secret, secretHash }: Rotation): ClusterKey {
   return { kind: secretHash ? 'storage' : 'member', bytes: secret }
 }
 
-/** The secrets after a rotation. `signed` is its encoded form. Previous secrets then admit only `receivers`. */
+/**
+ * The secrets after a rotation. `signed` is its encoded form. Previous secrets then admit no members other than
+ * `receivers`.
+ */
 export function rotated(
   secrets: Secrets,
   rotation: Rotation,

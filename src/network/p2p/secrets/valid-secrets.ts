@@ -1,5 +1,6 @@
 // The currently valid secrets, and membership proofs made with them. A previous secret admits only the peers listed
-// with it. A proof has one HMAC for each secret, so that members that missed a rotation can check it.
+// with it; with `bootstrap` set, bootstrap peers may connect too. A proof has one HMAC for each secret, so that members
+// that missed a rotation can check it.
 import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'

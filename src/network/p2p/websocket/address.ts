@@ -4,7 +4,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 export interface WebSocketEndpoint {
   host: string
   port: number
-  /** 0 if the name may have addresses of either version. */
+  /** The IP version: 4, 6, or 0 for a host name that may have either. */
   family: number
   isSecure: boolean
   /** The name on the certificate, if it is not the host. */
@@ -13,7 +13,7 @@ export interface WebSocketEndpoint {
 
 const pattern = /^\/(?:ip|dns)([46]?)\/([^/]+)\/tcp\/(\d+)\/(ws|wss|tls(?:\/sni\/([^/]+))?\/ws)(?:\/p2p\/[^/]+)?$/
 
-/** Undefined for any other address, also for one through a relay. */
+/** Parses a WebSocket multiaddr. Undefined for any other address, including one through a relay. */
 export function webSocketEndpoint(address: Multiaddr): WebSocketEndpoint | undefined {
   const [, family, host, port, scheme, serverName] = pattern.exec(address.toString()) ?? []
   if (host === undefined) return undefined

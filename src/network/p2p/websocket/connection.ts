@@ -1,5 +1,5 @@
-// A WebSocket as a connection, so that the door and libp2p treat it like a TCP socket. TLS proves nothing to potluck:
-// the Noise handshake runs inside it.
+// Wraps a WebSocket as a connection, so that the door and libp2p treat it like a TCP socket. TLS proves nothing to
+// potluck: the Noise handshake runs inside it.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'

@@ -1,4 +1,4 @@
-// libp2p's WebSocket transport, directly on the package `ws`. docs/internals/dependencies.md says why.
+// A WebSocket transport for libp2p, built directly on the package `ws`. docs/internals/dependencies.md says why.
 import {
   type Connection,
   type CreateListenerOptions,
