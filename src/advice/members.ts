@@ -1,4 +1,4 @@
-// Advice about a cluster's members: their roles, versions and capacity, and how to remove them.
+// Advice about a cluster's members: their roles, software versions and capacity, and how to remove them.
 
 export const offerSpace = "add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member"
 

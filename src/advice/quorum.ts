@@ -4,8 +4,8 @@ import { shellWord } from '../base/shell-word.ts'
 const recoverCommand = 'potluck recover --accept-loss'
 
 /**
- * How the `presence` setting contributes to a missing majority: an absent machine has not set it, all members that
- * offer space are sleepers, or all but the absent ones are.
+ * How the `presence` setting contributes to a missing majority: an absent machine has not set it (`unset`), all members
+ * that offer space are often off (`allSleep`), or all except the absent members are often off (`restSleep`).
  */
 export type PresenceCause = 'unset' | 'allSleep' | 'restSleep'
 
@@ -16,7 +16,7 @@ const presenceHints: Record<PresenceCause, string> = {
   restSleep: "To let one machine take over alone, first run 'potluck config presence always' on it",
 }
 
-/** The machines that a refused operation needs. */
+/** The machines that a refused operation needed and that did not answer. */
 export interface Absence {
   count: number
   /** Their names, as a list for people to read. */
@@ -34,7 +34,7 @@ export function startAbsent({ count, names, presence }: Absence): string {
   return `start ${names}, or if ${forget} and then '${recoverCommand}'${hint}`
 }
 
-/** For a majority that is lost for good. */
+/** The advice when a majority is lost for good. `allSleep`: all members that offer space are often off. */
 export function recover({ allSleep }: { allSleep: boolean }): string {
   const first = allSleep ? "start all machines, or run 'potluck config presence always' on one; then " : ''
   return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`

@@ -46,8 +46,8 @@ export class Activity implements Disposable {
   }
 
   /**
-   * Triggers the checks that use neither disk nor network, also in dependent parts, so that they can share one timer. A
-   * pulse does not end the idle state.
+   * Calls the `onPulse` listeners of this part and its dependents, so that periodic checks that use neither disk nor
+   * network can share one timer. A pulse does not end the idle state.
    */
   pulse(): void {
     for (const dependent of this.#dependents) dependent.pulse()

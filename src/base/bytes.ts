@@ -49,8 +49,8 @@ export function bytesOfText(text: string): Uint8Array {
 }
 
 /**
- * Frees a large array at once and leaves it empty, unless it is only part of its buffer. The caller must be its only
- * owner. The garbage collector would free it only after dozens more megabytes were allocated.
+ * Frees a large array at once and leaves it empty, unless it is only part of its buffer. No other code may still use
+ * the array. JavaScript's garbage collector would free it only after dozens more megabytes were allocated.
  */
 export function free(bytes: Uint8Array): void {
   const { byteLength } = bytes

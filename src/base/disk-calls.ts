@@ -1,5 +1,6 @@
-// Limits the concurrent file system calls on each disk. Node.js runs them on a small thread pool, and a call to a disk
-// that hangs blocks its thread. Without a limit, one such disk would soon block every thread.
+// Limits the concurrent file system calls on each disk other than the system disk. Node.js runs them on a small thread
+// pool, and a call to a disk that hangs blocks its thread. Without a limit, one such disk would soon block every
+// thread.
 import { systemClock } from './clock.ts'
 import { Slots } from './slots.ts'
 
@@ -25,7 +26,10 @@ export function boundedCalls(): DiskCalls {
 
 /** Devices by mount point, and the length of the longest mount point. */
 let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
-/** `sinceMs`: when a call last returned, or when the first call began after the disk was idle. */
+/**
+ * The pending calls of each disk. `sinceMs`: when a call last returned, or when the first call began after the disk was
+ * idle.
+ */
 const byDisk = new Map<string, { calls: DiskCalls; waiting: number; sinceMs: number }>()
 
 export function noteMounts(devices: ReadonlyMap<string, string>): void {

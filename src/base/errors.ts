@@ -1,6 +1,6 @@
-// Every failure that a user may see is a CodedError: a code for programs, a message for people, and whether a retry can
+// An expected failure is a CodedError: a code for programs, a message for people, and whether a retry can
 // help. Each component has one subclass with a closed union of codes, and the peer's error table gives each code its
-// exit code and HTTP status. Any other error is a bug in potluck.
+// exit code and HTTP status. Any other error is either passed on from the system or a bug in potluck.
 
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code

@@ -1,5 +1,6 @@
-// Exits the process early, but never during a database transaction. On exit Node.js waits for its threads, and a thread
-// that writes to a database waits for the main thread, so exiting in a transaction would deadlock.
+// Exits the process early, once the database transactions that run in `withExitDeferred` have ended. On exit Node.js
+// waits for its threads, and a thread that writes to a database waits for the main thread, so exiting in a transaction
+// would deadlock.
 import { silentMs } from './disk-calls.ts'
 
 /** A disk call that is pending this long may never return. It would block `process.exit`, so SIGKILL is used. */

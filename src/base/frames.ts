@@ -17,7 +17,7 @@ export class ByteReader {
   #buffered = 0
   #ended = false
 
-  /** `frees`: the reader is the only owner of the chunks, and frees each as soon as it has been read. */
+  /** `frees`: no other code uses the chunks, so the reader frees large ones as soon as they have been read. */
   constructor(pull: PullBytes, { frees = false }: { frees?: boolean | undefined } = {}) {
     this.#frees = frees
     this.#pull = pull
@@ -28,7 +28,7 @@ export class ByteReader {
     return this.#buffered
   }
 
-  /** True when the source has ended and all was read; waits for the next byte to know. */
+  /** True when the source has ended and all its bytes were read. With an empty buffer, waits for more input first. */
   async atEnd(options: Abortable = {}): Promise<boolean> {
     return !(await this.#fill(1, options))
   }

@@ -1,4 +1,4 @@
-// The log: one line per event, for people who run a peer. Components get a Log and never print.
+// The log: one line per event, for people who run a peer. Components write to a `Log` instead of printing.
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 

@@ -7,7 +7,7 @@ import { codeOf } from './errors.ts'
 
 const allowed = readAllowed()
 
-/** The fraction `part` of the limit, but no more than `wanted`. */
+/** How many files the caller may keep open: the fraction `part` of the limit (at least 1), capped at `wanted`. */
 export function openAtMost(wanted: number, part: number): number {
   return Math.min(wanted, Math.max(1, Math.floor(allowed * part)))
 }

@@ -3,17 +3,19 @@
 // src/content/files/system/capabilities.ts.
 
 export interface Platform {
-  /** For reports, and for pure functions that take the system as an argument. */
+  /** The operating system's name, for reports and for pure functions that take the system as an argument. */
   readonly name: NodeJS.Platform
   /** inotify, `syncfs` and the type numbers of `statfs` exist. So does /proc, if it is mounted. */
   readonly hasLinuxCalls: boolean
-  /** Permission bits control access. Windows invents them and uses access control lists. */
+  /** Permission bits control access. On Windows the bits are only emulated, and access control lists apply. */
   readonly hasModes: boolean
   /** `fsync` fails on a descriptor that is open for reading only. */
   readonly syncNeedsWriteAccess: boolean
   /** lmdb writes its meta page with O_DSYNC, which on macOS leaves it in the drive's cache. */
   readonly commitNeedsFlush: boolean
-  /** Node's `fsync` empties the drive's whole cache, and that of the C library only passes a file to the drive. */
+  /**
+   * Node's `fsync` empties the drive's whole cache, whereas the C library's only sends the file's data to the drive.
+   */
   readonly syncFlushesDrive: boolean
   /** The system marks files whose content is only in a cloud. */
   readonly hasPlaceholders: boolean

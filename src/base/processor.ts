@@ -1,4 +1,4 @@
-// Detects processor features from the information that the operating system provides. The result is cached.
+// Detects AES instructions by reading /proc/cpuinfo. Every Mac is assumed to have them. The result is cached.
 import { readFileSync } from 'node:fs'
 import { platform } from './platform.ts'
 

@@ -1,5 +1,6 @@
 // The subset of protobuf that external formats need: varints and length-delimited fields. The writers return lists of
-// chunks, and the reader accepts untrusted input. Unknown fields are skipped, as the format requires.
+// chunks, and the reader accepts untrusted input. The reader skips fixed-width fields, and leaves it to callers to
+// ignore unknown field numbers.
 import { BaseError } from './errors.ts'
 import { readVarint, varintBytes } from './frames.ts'
 

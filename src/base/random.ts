@@ -1,14 +1,17 @@
-// Randomness is a port, like time: production uses the operating system, and tests and simulations use a seed.
+// Randomness is a port, like time: production uses the system's generators, and tests and simulations use a seed.
 import { getRandomValues } from 'node:crypto'
 
 export interface Random {
   /** `length` unpredictable bytes (or seeded ones, in a test). */
   bytes(length: number): Uint8Array
-  /** A number in [0, 1). */
+  /** A number in [0, 1), not suitable for secrets. */
   unit(): number
 }
 
-/** Random bytes are fetched in batches, since this many cost as much as one. No byte is used twice. */
+/**
+ * Random bytes are fetched in batches, since fetching this many takes about as long as fetching one. No byte is used
+ * twice.
+ */
 const poolBytes = 4_096
 let pool = new Uint8Array(0)
 

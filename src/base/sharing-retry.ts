@@ -7,7 +7,7 @@ import { platform } from './platform.ts'
 const waitsMs = [10, 20, 40, 80, 160, 320, 640, 1_280]
 /**
  * How long retries are suspended after a call has failed all its attempts. A missing permission has the same error code
- * as a file in use, and retrying in vain for each of 10,000 files would take hours.
+ * as a file in use, and retrying for each of 10,000 files would take hours.
  */
 const pauseAfterFailureMs = 10_000
 

@@ -38,7 +38,7 @@ export class SleepWatch {
     this.#last = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
   }
 
-  /** The gap since the last call, if it is at least `leastMs`. */
+  /** The gap since the last call, if the clock jumped (or with `isPolled`, the calls paused) by `leastMs` or more. */
   take(): Gap | undefined {
     const before = this.#last
     this.#last = { nowMs: this.#clock.nowMs(), monotonicMs: this.#clock.monotonicMs() }

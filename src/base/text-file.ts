@@ -22,8 +22,8 @@ export interface TextLine {
 }
 
 /**
- * The text with `\n` line ends and no byte order marks. Reads UTF-8, UTF-16, UTF-32 and Windows-1252. For anything else it
- * throws a SyntaxError whose message can follow "FILE cannot be read: ".
+ * The text with `\n` line ends and no byte order marks. Reads UTF-8, UTF-16, UTF-32 and Windows-1252. If it detects
+ * another encoding or format, it throws a SyntaxError whose message can follow "FILE cannot be read: ".
  */
 export function decodeText(bytes: Uint8Array): string {
   return decodeLines(bytes)

@@ -1,5 +1,5 @@
-// Token buckets, for every limit on a rate of requests or relayed bytes. A bucket starts full, and needs no timer: it is refilled
-// when it is used.
+// Token buckets, which limit rates such as those of requests and relayed bytes. A bucket starts full, and needs no
+// timer: it is refilled when it is used.
 import type { Clock } from './clock.ts'
 import { Lru } from './lru.ts'
 
@@ -39,7 +39,7 @@ export class TokenBucket {
   }
 }
 
-/** A bucket for each client. The least recently used ones are forgotten. */
+/** A token bucket for each client. Beyond `clientsMax`, the least recently used buckets are dropped. */
 export class RateLimiter<Client> {
   readonly #clock: Clock
   readonly #rate: Rate

@@ -45,7 +45,7 @@ export function chore(
 interface LoopDeps {
   clock: Clock
   log: Log
-  /** Without it the worker is never idle. */
+  /** Tells the loop when to postpone steps (see `idleMs`). Without it, no step is postponed. */
   activity?: Activity | undefined
 }
 
@@ -108,7 +108,7 @@ export class WorkerLoop {
     this.#running ??= this.#run()
   }
 
-  /** Starts the next step at once, even if the worker had asked for a delay. */
+  /** Starts the next step now, or as soon as the running step ends, even if the worker asks for a delay. */
   wake(): void {
     this.#woken = true
     this.#endPause?.()

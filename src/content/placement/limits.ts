@@ -1,4 +1,4 @@
-// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+// How many tokens (positions on the ring) a member gets. Limits that other components share are in src/core.
 
 export const placementLimits = {
   /**
@@ -6,7 +6,7 @@ export const placementLimits = {
    * here; see `placementVersion`.
    */
   tokenCapacityBytes: 390_625_000,
-  /** The minimum tokens of a member. With fewer, its share of the ring would vary too much. */
+  /** The minimum tokens of a member that offers space. With fewer, its share of the ring would vary too much. */
   tokensMin: 16,
   /** The maximum tokens of a member, reached at 1.6 TB. More would make the ring slow to compute on every peer. */
   tokensMax: 4_096,

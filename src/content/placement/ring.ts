@@ -1,6 +1,6 @@
-// The ring assigns partitions to owners. It is computed from the member list alone and ignores liveness, so all peers
-// with the same epoch agree without communicating. Pure, apart from a cache by epoch. The method is consistent hashing
-// with virtual nodes (Karger and others 1997) on fixed partitions, spread over zones.
+// The ring assigns partitions (fixed ranges of key hashes) to owners. It is computed from the member list alone and
+// ignores liveness, so all peers with the same epoch agree without communicating. Pure, apart from a cache by epoch.
+// The method is consistent hashing with virtual nodes (Karger and others 1997) on fixed partitions, spread over zones.
 import { Lru } from '../../base/lru.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
 import { epochOf, type RingMember, type View, votersOf } from '../../core/member.ts'
@@ -8,14 +8,17 @@ import type { PeerId } from '../../core/peer.ts'
 import { tokensOf } from './tokens.ts'
 import { orderTokens, ownerRows, putFirst, type TokenOrder } from './walk.ts'
 
-/** A partition whose owners change, with those that are new to it and those that no longer own it, in ring order. */
+/** A partition whose owners change, with its added (`gained`) and removed (`lost`) owners, in ring order. */
 export interface Move {
   partition: number
   gained: PeerId[]
   lost: PeerId[]
 }
 
-/** Builds a view from members in any order. A duplicate peer or an invalid capacity is a bug, and throws. */
+/**
+ * Builds a view (a sorted member list with its epoch) from members in any order. A duplicate peer or an invalid
+ * capacity is a bug, and throws.
+ */
 export function viewOf(members: Iterable<RingMember>): View {
   const sorted = [...members].map(({ peer, zone, capacity, sleeps, isStorage }) =>
     Object.freeze({ peer, zone, capacity, ...(sleeps && { sleeps }), ...(isStorage && { isStorage }) }),
@@ -43,7 +46,7 @@ export function ringOf(view: View): Ring {
 export class Ring {
   readonly #peers: readonly PeerId[]
   readonly #tokenOrder: TokenOrder
-  /** If some members sleep: for every partition, the index of the member that stays on and is its first owner. */
+  /** By partition, the index of the always-on member that is its first owner. Undefined if all owners are voters. */
   readonly #anchors: Uint16Array | undefined
   /** The first `#width` owners of every partition, as indices into `#peers`. Widened on demand. */
   #rows: Uint16Array = new Uint16Array()

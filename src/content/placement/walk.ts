@@ -1,10 +1,10 @@
-// Finds the owners of all partitions in one walk around the ring. A partition's owners are found clockwise from its
+// Finds the owners of all partitions by walking around the ring. A partition's owners are found clockwise from its
 // start, in rounds: each round takes the next unused member of every zone that has one, in ring order. As a result,
 // zones fill as evenly as possible, a shorter owner list is a prefix of a longer one, and a join moves partitions only
 // to the new member. Members are plain indices here; peer IDs and epochs play no part.
 //
 // Walking backwards makes this cheap: each token moves its member and its zone to the front of a list, so the lists are
-// always in clockwise order. One pass over the tokens yields all partitions, however uneven capacities and zones are.
+// always in clockwise order. Two passes over the tokens yield all partitions, however uneven capacities and zones are.
 import { partitionCount } from '../../core/limits.ts'
 
 /** Members by index, with the zone (by index) and the tokens of each. */
@@ -38,7 +38,9 @@ export function orderTokens(zones: Uint16Array, tokens: readonly BigUint64Array[
   return { zones, zoneCount: new Set(zones).size, ring, starts }
 }
 
-/** The first `width` owners (indices of members) of every partition, row by row. There are at least `width` members. */
+/**
+ * The first `width` owners (indices of members) of every partition, row by row. There must be at least `width` members.
+ */
 export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width: number): Uint16Array {
   const rows = new Uint16Array(partitionCount * width)
   const zoneOrder = new Order(zoneCount + 1)
@@ -92,8 +94,9 @@ export function ownerRows({ zones, zoneCount, ring, starts }: TokenOrder, width:
 }
 
 /**
- * Makes `member` the first owner of a row. It takes its zone's first slot and that zone's other owners move back by
- * one, so zones stay as even as before, and a shorter row is still a prefix of a longer one.
+ * Makes `member` the first in a partition's list of owners. If it was not listed, it displaces the last owner of its
+ * zone, or else the last of the list. So zones stay as even as before, and a shorter row is still a prefix of a longer
+ * one.
  */
 export function putFirst(row: Uint16Array, member: number, zones: Uint16Array): void {
   let displaced = member

@@ -1,5 +1,6 @@
 // An owner's side of compare-and-set: what it has promised and accepted for each key. Promises are durable before they
-// are given. An accepted write is not part of the record; it becomes that once its proposer, or a later one, issues it.
+// are given. An accepted write becomes part of the record only when a proposer issues it, that is, has an owner give it
+// a dot and store it.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Table } from '../../core/ports.ts'
 import { message, tuple } from '../../core/shapes.ts'
@@ -45,7 +46,8 @@ export class Acceptor {
   }
 
   /**
-   * Accepts a write, unless a higher ballot was promised. Throws RECORD_INVALID for one that its author did not sign.
+   * Accepts a write, unless a higher ballot was promised. Throws RECORD_INVALID for a write that its author did not
+   * sign.
    */
   accept(key: string, ballot: Ballot, bytes: Uint8Array): Promise<Answer> {
     return this.#deps.replica.exclusively(key, async () => {
@@ -59,7 +61,9 @@ export class Acceptor {
     })
   }
 
-  /** Called with a record's current state. Once it contains the accepted write, no proposer has to complete that. */
+  /**
+   * Called with a record's current state. Once the record has the accepted write, `prepare` stops reporting the write.
+   */
   noticed(key: string, set: SiblingSet | undefined): void {
     const id = this.#open.get(key)
     if (id !== undefined && set && knows(set, id)) this.#open.delete(key)

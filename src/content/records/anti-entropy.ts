@@ -1,6 +1,6 @@
 // Anti-entropy: two owners compare one hash over all partitions that they share, and descend only where it differs: to
 // ranges of partitions, to partitions, to keys. Identical stores thus cost one small request, and any difference left
-// by writes, hints and read repair is eventually found. Each step compares with the next co-owner in turn.
+// by writes, hints and read repair is eventually found. Each step compares with the next live member that offers space.
 
 import { sameBytes } from '../../base/bytes.ts'
 import type { Random } from '../../base/random.ts'
@@ -91,8 +91,9 @@ export class AntiEntropyWorker implements Worker {
   }
 
   /**
-   * Changes to records that this peer does not own arrive only by gossip, which can be lost. So watchers are prompted
-   * to poll whenever another member's change counter moves. Older versions send no counter, which counts as a change.
+   * Changes to records that this peer does not own arrive only by gossip, which can be lost. So unless this peer owns
+   * all records, watchers are prompted to poll when another member's change counter moves. Older versions of potluck
+   * send no counter, which counts as a change.
    */
   #noteChanges(peer: PeerId, changes: number | undefined): void {
     const { membership, rings, activities, watchers } = this.#deps

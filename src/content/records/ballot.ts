@@ -1,6 +1,7 @@
-// Ballots of compare-and-set, with one register per key, as in "CASPaxos: Replicated State Machines without logs"
-// (Rystsov, 2018): an owner promises to accept nothing below the highest ballot that it has seen, and keeps the write
-// that it accepted last. Pure; the proposer is in compare-and-set.ts, and acceptor.ts stores the promises.
+// Ballots of compare-and-set, with separate consensus state for each key, as in "CASPaxos: Replicated State Machines
+// without logs" (Rystsov, 2018): an owner promises to accept nothing below the highest ballot that it has seen, and
+// keeps the write that it accepted last. Pure; the proposer is in compare-and-set.ts, and acceptor.ts stores the
+// promises.
 
 /** The proposer's ID breaks ties between ballots of the same round. */
 export type Ballot = readonly [round: number, proposer: string]
@@ -14,7 +15,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
   return a[0] - b[0] || (a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0)
 }
 
-/** The write accepted under the highest ballot: if any was chosen, it is this one. */
+/** The write accepted under the highest ballot: if a majority has accepted any write, it is this one. */
 export function highestAccepted(accepted: readonly (Accepted | undefined)[]): Accepted | undefined {
   let highest: Accepted | undefined
   for (const candidate of accepted)

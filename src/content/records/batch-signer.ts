@@ -1,5 +1,6 @@
-// Signs this peer's own writes. Writes requested in the same turn of the event loop share one signature, so batching
-// adds no delay. They are registered with the verifier, which then skips their signature check.
+// Signs this peer's own writes. Writes requested in the same turn of the event loop share a signature, up to
+// `recordLimits.signedTogether` at a time, so batching adds no delay. The signed writes are registered with the
+// verifier, which then skips their signature check.
 
 import type { Signer } from '../../core/ports.ts'
 import { signWrites, type WriteParts } from './encoding.ts'

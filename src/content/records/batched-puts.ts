@@ -1,6 +1,7 @@
 // Sends records to their owners in batches. Records that become ready in the same turn of the event loop, as after a
-// group commit, are sent to a peer in one message, so batching adds no delay. Each caller gets the answer for its own
-// record. Owners that receive the same records share one request, which is encoded once.
+// group commit, are sent to a peer in as few messages as the size limits allow, so batching adds no delay. Each caller
+// gets the answer for its own record. Consecutive batches with the same records share one request, which is encoded
+// once.
 import { codeOf } from '../../base/errors.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Answer, Carried, Request } from './messages.ts'

@@ -1,6 +1,6 @@
-// The changes of the records under a prefix, without gaps. Notifications come from this replica and from gossip, which
-// can be lost. Whenever one may have been missed, the prefix is listed again and compared with the versions that the
-// reader has seen. A slow reader gets only the latest version of each key.
+// Delivers the changes of the records under a prefix to one reader. Notifications come from this replica and from
+// gossip, which can be lost. Whenever one may have been missed, the prefix is listed again and compared with the
+// versions that the reader has seen. A slow reader gets only the latest version of each key.
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
@@ -17,7 +17,10 @@ import type { Gap } from './watchers.ts'
 
 export type ChangeSource = Pick<Records, 'get' | 'watch' | 'onGap' | 'listVersions'>
 
-/** The pause after a listing, as a multiple of its duration. In a busy cluster a gap is always `possible`. */
+/**
+ * The pause after a listing, as a multiple of its duration. It is long for `possible` gaps, which a busy cluster
+ * reports constantly.
+ */
 const pauseFactors: Record<Gap, number> = { likely: 2, possible: 100 }
 
 /** True if the version `next` has a write that a reader of `known` has not seen. Pure. */
@@ -30,7 +33,7 @@ export function isNewer(next: string, known: string | undefined): boolean {
 interface Seen {
   version: string
   hasValue: boolean
-  /** False for a version from before the watch began. */
+  /** Whether the reader has received this version. False for one that only the first listing recorded. */
   isDelivered: boolean
 }
 

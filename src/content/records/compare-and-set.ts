@@ -1,14 +1,14 @@
 // Used only while some member runs a version of potluck without layouts; otherwise see strict/proposer.ts.
 //
-// Compare-and-set: of several callers that saw the same version, at most one writes. Each key has a register that its
-// owners hold together, after "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A proposer gets a
+// Compare-and-set: of several callers that saw the same version, at most one writes. The owners of each key agree on
+// its next write, following "CASPaxos: Replicated State Machines without logs" (Rystsov, 2018). A proposer gets a
 // majority to promise to accept nothing below its ballot. Their answers show the current version and any earlier write
 // that may have been chosen. The proposer completes that write first, and only then asks a majority to accept its own.
 // Any two majorities share an owner, so of two proposers one sees the other or is outbid.
 //
-// An accepted write becomes part of the record when it is issued. Any later proposer can issue it too, since it keeps
-// its ID. During a hand-off, majorities of both the old and the new owners are needed. The guarantee holds only while
-// the ring does not change. Plain writes bypass this protocol and create siblings.
+// An accepted write becomes part of the record when it is issued (given a dot and stored). Any later proposer can issue
+// it too, since it keeps its ID. During a hand-off, majorities of both the old and the new owners are needed. The
+// guarantee holds only while the ring does not change. Plain writes bypass this protocol and create siblings.
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'

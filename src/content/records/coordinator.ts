@@ -1,7 +1,7 @@
-// Coordinates reads and writes of one key on the peer that the client uses. One owner, or a stand-in if no owner is
-// reachable, issues a write by giving it a dot, and must store it before it is acknowledged. The whole sibling set is
-// sent to the other owners, and to stand-ins for those that do not answer. A read merges the answers of enough owners
-// and repairs the outdated ones.
+// Coordinates reads and writes of one key on the peer that the client uses (unrelated to a pin's coordinator). One
+// owner, or a stand-in if no owner is reachable, issues a write by giving it a dot, and must store it before it is
+// acknowledged. The whole sibling set is sent to the other owners, and to stand-ins for those that do not answer. A
+// read merges the answers of enough owners and repairs the outdated ones.
 
 import { abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
@@ -83,8 +83,9 @@ export class QuorumCoordinator {
   }
 
   /**
-   * Reads a key. `what` names the user's operation in error messages. Throws QUORUM_UNAVAILABLE if no member answers,
-   * or if a read that is not strict gets fewer answers than its explicit level.
+   * Reads a key. `what` names the user's operation in error messages. Throws QUORUM_UNAVAILABLE if no member answers
+   * (unless the read is not strict and this peer has a copy), or if a read that is not strict gets fewer answers than
+   * its explicit level.
    */
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
     return await this.#retryOnRingChange(async () => {
@@ -139,8 +140,8 @@ export class QuorumCoordinator {
   }
 
   /**
-   * Stores the agreed value of a strict operation at the owners. `holders` resolves once all have answered or failed.
-   * Throws QUORUM_UNAVAILABLE.
+   * Stores the agreed value of a strict operation at the owners. `holders` resolves to the owners that answered, once
+   * no request is pending. Throws QUORUM_UNAVAILABLE.
    */
   async replicate(
     key: string,
@@ -342,7 +343,8 @@ export class QuorumCoordinator {
   }
 
   /**
-   * After the last answer or failure, stores hints for the owners that missed the write, unless a stand-in has them.
+   * After the last answer or failure, stores hints for the owners that missed the write, unless a stand-in or former
+   * owner answered.
    */
   async #leaveHints(key: string, set: Uint8Array, plan: Plan, call: QuorumCall): Promise<void> {
     await call.drained()

@@ -1,6 +1,6 @@
 // Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a
-// key in it does not exist. The store has caught up with a ring once every other member has handed over and has been
-// compared with it.
+// key in it does not exist. The store has caught up with a ring once every other member that may hold records has
+// finished its hand-off (hand-off.ts) and has compared its records with this store's.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -73,7 +73,7 @@ export class PartitionCoverage {
 
 /**
  * Members that may hold records. A member without capacity holds some only until its hand-off ends, so it is included
- * only while it is alive.
+ * only while its liveness is `alive`.
  */
 export function holdersOf(membership: Membership): PeerId[] {
   return membership
@@ -105,7 +105,7 @@ export class CatchUpWorker extends WakeableWorker {
       : 'waiting for partitions from other members'
   }
 
-  /** True once this store has compared with every live member. Unlike full coverage, this ignores dead ones. */
+  /** True if no live member is left to compare records with, or this peer is leaving. Dead members are ignored. */
   get hasComparedWithLiveMembers(): boolean {
     const { membership, rings, coverage } = this.#deps
     const { ring, heard } = this.#progress

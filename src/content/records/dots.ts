@@ -1,5 +1,6 @@
-// Issues this store's dots. Counts are reserved in blocks, and a block is durable before its first count is used. After
-// a crash, counting resumes past the block, so no count is issued twice. The store's ID is created with its table.
+// Issues this store's dots. A dot is a store ID and a count. Counts are reserved in ranges, and a range is durable
+// before its first count is used. After a crash, counting resumes past the range, so no count is issued twice. The
+// store's ID is created with its table.
 //
 // A dot can reach other peers before its write is durable here, so a crash can make this store lose a write that they
 // hold. A later count under the same ID would claim to have seen that write, and a merge would drop it as replaced. So
@@ -8,8 +9,8 @@
 //
 // A table that was rolled back is indistinguishable from one that was closed cleanly, so every run of the peer also
 // uses its own ID. The number of such IDs per key is limited. At the limit, a run picks one of the key's earlier IDs at
-// random and advances its count to the wall clock. If a rolled-back run picked the same ID, the new write then replaces
-// that run's write instead of being lost.
+// random and advances its count to the wall clock. If a run that the rollback erased had picked the same ID, the new
+// write then replaces that run's write instead of being lost.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
@@ -27,7 +28,7 @@ const storeIdBytes = 8
 const counted = row('count of dots', {
   reserved: count('count of dots'),
   losses: count('count of dots'),
-  /** False while dots may be issued. */
+  /** True after a clean shutdown; false while reserved counts may still be issued. */
   isClean: flag,
 })
 type Counted = TypeOf<typeof counted>

@@ -24,7 +24,7 @@ export function invalid(what: string): RecordsError {
   return new RecordsError('RECORD_INVALID', `invalid record data from a peer or the disk: ${what}`)
 }
 
-/** A key as shown to users: without the record kind that precedes its first slash. */
+/** A key as shown to users: without its first segment, such as `name/`. */
 export function shownKey(key: string): string {
   return key.slice(key.indexOf('/') + 1)
 }

@@ -1,7 +1,7 @@
-// Broadcasts new writes: the first at once, later ones after a pause that grows with the load, up to a second. A
-// message carries whole records while they fit, and only keys and versions for the rest. So watchers on any member are
-// notified promptly in a quiet cluster, and traffic stays bounded at any write rate. Correctness does not depend on
-// gossip: anti-entropy makes up for lost messages.
+// Broadcasts new writes: the first at once, later ones after a pause that grows with the load, up to
+// `recordTimes.newsEveryMs`. A message carries whole records while they fit, and only keys and versions for the rest.
+// So watchers on any member are notified promptly in a quiet cluster, and traffic stays bounded at any write rate.
+// Correctness does not depend on gossip: anti-entropy makes up for lost messages.
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -37,8 +37,8 @@ export interface GossipDeps {
 }
 
 /**
- * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one. It also
- * grows with the number of members, because each of them processes every message.
+ * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one, up to the
+ * maximum. The pause also grows with the number of members, because each of them processes every message.
  */
 export function newsPauseMs(writes: number, members: number): number {
   return Math.min(recordTimes.newsEveryMs, Math.max(40, 10 * writes, 4 * members))

@@ -52,7 +52,8 @@ export class HandOffWorker extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, readiness } = this.#deps
     await rings.update()
-    // Clear `wasAway` before another owner joins. While it is set, this peer would not hand over its records.
+    // Clear `wasAway` before another owner joins. While it is set, the new owner would skip records whose keys it
+    // lacks.
     if (readiness.isLastOwner) await readiness.met(true)
     const { epoch } = rings
     let waiting = 0

@@ -1,5 +1,7 @@
 // Delivers hints: once an owner is alive again, it is sent the current version of every record that it missed. A hint
-// is deleted only after the owner confirms that it stores the record. Delivering one twice is harmless.
+// is deleted after the owner confirms that it stores the record. It is redirected to the key's other owners if its
+// member no longer owns the key, or is an offline sleeper while this peer is leaving. Delivering a hint twice is
+// harmless.
 
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'

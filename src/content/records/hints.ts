@@ -1,6 +1,6 @@
 // Tracks which owners have missed which records, in table rows that are mirrored in memory. A hint holds no copy: it
-// refers to the record that this peer stores as an owner or stand-in. It is deleted once the owner has the record
-// durably.
+// refers to the record that this peer stores as an owner or stand-in. A hint is deleted once the owner has the record
+// durably, or when the record is passed to other owners instead.
 
 import type { PeerId } from '../../core/peer.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
@@ -34,7 +34,7 @@ export class Hints {
     return [...this.#keysOf.keys()].sort()
   }
 
-  /** Some keys that an owner has missed. */
+  /** Up to `most` keys that an owner has missed. */
   keysOf(owner: PeerId, most: number): string[] {
     return [...(this.#keysOf.get(owner) ?? [])].slice(0, most)
   }

@@ -1,5 +1,5 @@
-// The most recently replaced writes of a key, limited in number and size, which `history` shows to users. Each replica
-// keeps its own list. It is informational only: no decision depends on it, and it is never repaired.
+// The most recently replaced writes of a key, limited in number and size, which `history` shows to users. Each owner
+// keeps its own list. The list is informational only: no decision depends on it, and it is never repaired.
 
 import { bytes, list, message } from '../../core/shapes.ts'
 import { decodeWrite } from './encoding.ts'

@@ -22,7 +22,10 @@ export const runLimits = {
 export const strictLimits = {
   /** Policies in a cluster. They are part of the layout, which has to fit into one message. */
   policiesMax: 256,
-  /** Members that start a layout change on their own. More would only compete. */
+  /**
+   * Members that start any layout change in the background; more would compete. The rest act only if their own entry is
+   * outdated.
+   */
   initiatorsMax: 3,
   /** Members or keys that are queried concurrently. */
   concurrency: 16,
@@ -39,11 +42,14 @@ export const strictLimits = {
 } as const
 
 export const strictTimes = {
-  /** How long a prepared ballot is used. Short, because a write without a prepare round can remain with a minority. */
+  /**
+   * How long a prepared ballot is used. Short, because a write that skips the prepare round does not check first that a
+   * majority is online, and may reach only a minority.
+   */
   preparedMs: 100,
   /**
    * Highest local commit time at which a proposer votes before the others. Doing so saves a round trip but adds one
-   * commit, which does not pay on a slower disk.
+   * commit, which costs more than it saves on a slower disk.
    */
   ownVoteMs: 5,
   /** Time for a member to report its status. */
@@ -67,7 +73,9 @@ export const recordLimits = {
   storesMax: 1_024,
   /** Size of a signed write: the largest value plus the largest causal context. */
   bodyBytesMax: 128 * KiB,
-  /** Dots of one write. It gets another only when an issuer times out, so at most one per candidate issuer. */
+  /**
+   * Dots of one write. It gets another when it is retried at a different member, so at most one per candidate issuer.
+   */
   dotsMax: 64,
   /** IDs of replaced writes that a record keeps, to recognize a late duplicate. About 18 bytes each. */
   pastIdsMax: 16,
@@ -83,7 +91,7 @@ export const recordLimits = {
   pastMax: 10,
   /** Size of a key's history. Small, because the history is rewritten with every change. */
   pastBytesMax: 8 * KiB,
-  /** Hints that a peer keeps, and also records that it keeps as a stand-in: about 100 MB of small ones. */
+  /** With this many hints or stand-in copies (about 100 MB of small records), a peer stands in for no further key. */
   hintsMax: 100_000,
   /** Earlier rings kept until their hand-off has ended. Beyond this, the oldest are dropped. */
   ringsMax: 8,
@@ -140,7 +148,10 @@ export const recordTimes = {
   hintsPollMs: 1_000,
   /** Mean interval between anti-entropy comparisons. Each costs one small request if nothing differs. */
   antiEntropyEveryMs: 10_000,
-  /** Anti-entropy interval of a new store. Short, because it refuses strict calls until it has compared with all. */
+  /**
+   * Anti-entropy interval of a new store. Short, because it refuses strict calls until it has compared records with all
+   * other owners.
+   */
   fillEveryMs: 200,
   /** Delay before a hand-off retries unreachable owners, and asks again whether the other members have finished. */
   handOffRetryMs: 1_000,

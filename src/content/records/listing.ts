@@ -1,5 +1,6 @@
-// Lists keys by prefix. Every member that holds partitions returns a page of its own keys. The merged page ends at the
-// lowest key at which any member's page was cut off, so that no key is skipped. Unreachable members are reported.
+// Lists keys by prefix. Every reachable member that offers space returns a page of its own keys. The merged page ends
+// at the lowest key at which any member's page was cut off, so that no key is skipped. Unreachable members are
+// reported.
 import type { Abortable } from '../../base/abort.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
 import { sentenceOf } from '../../base/errors.ts'

@@ -1,5 +1,5 @@
-// The records in this machine's table, for use while no peer runs or before the component is opened. They are only
-// those that this machine stores, which in a large cluster are not all.
+// The records in this machine's table, for use while no peer runs or before the component is opened. In a large
+// cluster, this machine stores only some of the records.
 import { partitionOf } from '../../core/keyspace.ts'
 import type { Table } from '../../core/ports.ts'
 import { decodeSet } from './encoding.ts'

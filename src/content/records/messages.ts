@@ -1,6 +1,6 @@
 // The requests and answers of the records protocol, as DAG-CBOR. Every request carries the epoch of its sender's ring;
-// a receiver with a different ring answers with its membership claims instead. Incoming messages are validated field by
-// field before use.
+// if the request depends on the ring, a receiver with a different ring answers with its membership claims instead.
+// Incoming messages are validated field by field before use.
 
 import { limits, partitionCount } from '../../core/limits.ts'
 import {
@@ -68,8 +68,8 @@ const epoch = text('epoch', 128)
 const stamp = text('layout stamp', 64)
 
 /**
- * The requests of strict operations, which versions without layouts refuse. A request with a `stamp` is served only
- * under exactly that layout.
+ * The requests of strict operations, which versions of potluck without layouts refuse. A request with a `stamp` is
+ * served only under exactly that layout.
  */
 const layoutRequests = {
   status: {},
@@ -166,7 +166,7 @@ const plainEnvelope = row('request', { epoch, claims, request })
 
 /**
  * A request with its sender's epoch and claims. The sender's layout stamp and `copies` are packed inside the request,
- * where older versions of potluck ignore them; the first version refuses a longer envelope.
+ * where older versions of potluck ignore them; the first release of potluck refuses a longer envelope.
  */
 const envelope: Shape<TypeOf<typeof plainEnvelope> & TypeOf<typeof sender>> = {
   pack(value) {

@@ -57,7 +57,7 @@ export class Names {
   async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
     const reading = readBefore(options)
     const present = await this.#records.get(keyOf(name), reading)
-    // A minority cannot tell that the name is absent; the strict write reports that.
+    // Without a majority, the name may exist after all. Let the strict write report the missing majority.
     if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
     return written(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
   }
@@ -166,7 +166,7 @@ function keyOf(name: string): string {
               ? "it begins or ends with '/', or has two in a row"
               : undefined
   if (wrong) throw new RecordsError('KEY_INVALID', `${shown(name)} cannot be a name: ${wrong}`)
-  // Unicode can encode the same letter in several ways that users cannot distinguish.
+  // Normalize, because Unicode can encode the same letter in several ways that users cannot distinguish.
   return prefix + name.normalize('NFC')
 }
 

@@ -1,6 +1,6 @@
 // Sends requests to other members. A request is encoded once for all its recipients. If a member has a different ring,
-// the two exchange claims first. If that changes this peer's ring, RING_CHANGED is thrown and the caller must plan
-// again.
+// the two exchange claims first. If that changes this peer's ring, or the rings still differ, RING_CHANGED is thrown
+// and the caller must plan again.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'

@@ -1,5 +1,5 @@
 // Plans a read or write of one key: which members to ask, and how many must answer. A *group* here is a set of owners
-// that needs its own quorum; during a hand-off there is one for each ring.
+// that needs its own quorum; while records move after a ring change, earlier rings add their own groups.
 import * as memberAdvice from '../../advice/members.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -20,11 +20,12 @@ export interface PlanDeps {
 }
 
 export interface Asked {
-  /** Undefined means best effort. */
+  /** How many answers are required. Undefined means best effort: aim at a quorum, but accept fewer. */
   level: Level | undefined
   isStrict: boolean
   /**
-   * Replaces the level where some members have no vote: a majority of the key's voters, or every owner that is awake.
+   * If some members have no vote, this replaces `level`: `voters` requires a majority of the key's voters, and `awake`
+   * every owner that is online.
    */
   among?: 'voters' | 'awake'
   signal?: AbortSignal | undefined

@@ -1,6 +1,6 @@
 // Runs one quorum call: asks the members of a plan, collects their answers, and returns as soon as quorum.ts decides
-// the outcome. Outstanding requests continue in the background, because a write should reach all owners; `drained`
-// waits for them. All calls share one timer.
+// the outcome or the time is up. Outstanding requests continue in the background, because a write should reach all
+// owners; `drained` waits for them. All calls check their timeouts on one shared timer.
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -101,7 +101,7 @@ export class QuorumCall {
     return this.#deps.clock.monotonicMs() - this.#begunMs
   }
 
-  // Before the hedging delay has passed, only answers and failures advance the call.
+  // Until `hedgeMs` has passed and further members may be asked, only answers and failures advance the call.
   #tick(): void {
     if (this.#elapsedMs >= recordTimes.hedgeMs) this.#step()
   }

@@ -15,9 +15,11 @@ export interface Plan {
   readonly groups: readonly Group[]
   /** Members that may answer in place of unreachable owners, in ring order. Empty in a strict call. */
   readonly standIns: readonly PeerId[]
-  /** A write asks all owners; a read no more than it needs. */
+  /** True for a write, which goes to all owners that are not dead. A read asks only as many as it needs. */
   readonly asksAll: boolean
-  /** Ask owners that seem dead too: the caller would rather wait than get less. */
+  /**
+   * If true, owners that seem dead are asked as a last resort: the caller prefers waiting to getting too few answers.
+   */
   readonly isPatient: boolean
   readonly livenessOf: (peer: PeerId) => Liveness
 }

@@ -74,7 +74,7 @@ export class Readiness {
     this.#met = undefined
   }
 
-  /** Records contact with other owners. `isClear`: this peer has no partition left to hand off. */
+  /** Notes contact with other owners. This ends `wasAway` only with `isClear`: no partition is left to hand off. */
   async met(isClear: boolean): Promise<void> {
     if (this.wasAway && !isClear) return
     this.#wasAway = false

@@ -1,5 +1,5 @@
-// Records: keys with versioned values, each stored by `copies` owners, and readable and writable through any member.
-// This file is the component's entry point and assembles its parts.
+// Records: keys with versioned values, each normally stored by `copies` owners, and readable and writable through any
+// member. This file is the component's entry point and assembles its parts.
 
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
@@ -171,7 +171,7 @@ type Components = Awaited<ReturnType<typeof openStorage>> & {
   ticker: Ticker
 }
 
-/** Handles a gossiped write: an owner merges it, and other members pass it to their watchers. */
+/** Handles a gossiped write: an owner merges it if the record is included; otherwise it only goes to the watchers. */
 async function handleGossip(
   components: Components,
   coordinator: QuorumCoordinator,
@@ -291,7 +291,8 @@ export class Records implements AsyncDisposable {
   }
 
   /**
-   * Calls back with every new version of keys that begin with `prefix`, once each; the returned function stops that.
+   * Calls back with the new versions under `prefix` that this peer learns of, normally once each. Some may be missed
+   * (see `onGap`). The returned function unsubscribes.
    */
   watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)

@@ -57,7 +57,7 @@ export class Replica {
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
   readonly #stoodIn = new Set<string>()
-  /** Called for every change, once it is durable. */
+  /** Called when a write or merge has changed a record, once the change is durable. */
   onChange: (key: string, set: SiblingSet) => void = () => {}
   /** Called when the last local copy of a key is deleted because its owners have it. */
   onGone: (key: string) => void = () => {}
@@ -142,8 +142,9 @@ export class Replica {
   }
 
   /**
-   * Called when `owner` has stored `version`; `news` is its merged set, if that differs. Deletes the hint, and the
-   * stand-in's copy if it is no longer needed. Both are kept if the local record has changed in the meantime.
+   * Called when `owner` has stored the encoded set `version`, or its hint was redirected; `news` is its merged set, if
+   * that differs. Deletes the hint, and the stand-in's copy if it is no longer needed. Both are kept if the local
+   * record has changed in the meantime.
    */
   async delivered(key: string, owner: PeerId, version: Uint8Array, news: Uint8Array | undefined): Promise<void> {
     const merged = news ? (await this.merge(key, news)).bytes : version
@@ -257,7 +258,7 @@ export class Replica {
     return this.exclusively(key, async () => {
       const rows = this.#rows(partition, key)
       // Store an owner's copy if this peer was an owner when the change was queued, even if the ring has changed since,
-      // or if there is no hint to store. Hand-off moves such a copy, but a stand-in's copy without a hint stays
+      // or if there is no hint to store. Hand-off moves an owner's copy, but a stand-in's copy without a hint stays
       // forever.
       const isOwner = wasOwner || (missing.length === 0 && !rows.stoodIn)
       const before = this.#setOf(key, rows)

@@ -1,6 +1,6 @@
-// The current ring, and the earlier rings whose hand-off has not ended. Until it ends, calls need a quorum of the
-// owners in each of these rings. Earlier rings survive a restart, and are forgotten once enough of their members report
-// that they have finished their hand-off.
+// The current ring, and the earlier rings whose hand-off (the move of records to their new owners) has not ended. Until
+// it ends, calls need a quorum of the owners in each of these rings. Earlier rings survive a restart, and are forgotten
+// once enough of their members report that they have finished their hand-off.
 
 import { bisect } from '../../base/bisect.ts'
 import { limits, partitionCount } from '../../core/limits.ts'
@@ -24,7 +24,7 @@ export interface RingsDeps {
 }
 
 const placed = row('member of a ring', { peer, zone: text('zone', 256), capacity: count('capacity') })
-/** Only a member that sleeps has a fourth field. */
+/** The encoding of a ring member. A fourth field, `true`, marks a member that is often off. */
 const ringMember: Shape<RingMember> = {
   pack: (member) => [...(placed.pack(member) as unknown[]), ...(member.sleeps ? [true] : [])],
   read: (packed, refuse) => ({

@@ -1,13 +1,13 @@
-// The keys of this component's table rows. The first letter is the kind of row. Partitions are four hex digits, so that
-// the rows of a partition are adjacent. The record's key comes last, because it may contain anything but control
-// characters.
+// The keys of this component's table rows. The part before the first slash is the kind of row. Partitions are four hex
+// digits, so that the rows of a partition are adjacent. The record's key comes last, because it may contain anything
+// but control characters.
 import type { Table } from '../../core/ports.ts'
 
 /** The kinds of rows that a record can have. */
 export const kinds = {
   /** A record that this peer keeps as an owner. */
   owned: 'k',
-  /** A record that it keeps as a stand-in. */
+  /** A record that this peer keeps as a stand-in. */
   stoodIn: 's',
   /** Writes that were replaced. */
   past: 'v',
@@ -15,7 +15,7 @@ export const kinds = {
   removed: 't',
   /** What was promised and accepted for compare-and-set. */
   promise: 'a',
-  /** The register of strict operations. */
+  /** This voter's consensus state for strict operations on the key. */
   register: 'r',
 } as const
 
@@ -51,7 +51,7 @@ export const indexRow = (key: string) => `n/${key}`
 export const indexEnd = 'n0'
 export const keyOfIndexRow = (row: string) => row.slice(2)
 
-/** How often this peer has given a partition up. */
+/** The row that counts how often this peer has handed a partition to other owners (see dots.ts). */
 export const generationRow = (partition: number) => `g/${hex(partition)}`
 export const generationRows = { from: 'g/', to: 'g0' }
 export const partitionOfGenerationRow = (row: string) => Number.parseInt(row.slice(2), 16)

@@ -12,7 +12,8 @@ export interface Rules {
   /** The dot of the next write. */
   nextDot(now: { store: StoreId; generation: number; lastCount: number; set: SiblingSet }): Dot
   /**
-   * The owner sets in which a call needs a quorum, given the owners in the current ring and in unsettled earlier ones.
+   * The owner sets in which a call needs a quorum, given the owners in the current ring and in earlier rings whose
+   * records are still moving.
    */
   groups(present: readonly PeerId[], earlier: readonly (readonly PeerId[])[]): readonly (readonly PeerId[])[]
   /** The owners that must confirm that they store a whole partition before it is deleted here. */
@@ -26,8 +27,9 @@ export const realRules: Rules = {
   issue,
   votesNeeded: (voters) => Math.floor(voters / 2) + 1,
 
-  // The counter is store-wide, so no count repeats even if a key's row is deleted. The generation is per partition: a
-  // store that has given a partition up no longer knows which of its dots are current there.
+  // The counter is store-wide, so no count repeats even if a key's row is deleted. A new generation gives the store a
+  // new ID within a partition: a store that has handed a partition off no longer knows which of its dots are current
+  // there.
   nextDot({ store, generation, lastCount }) {
     return { store: generation === 0 ? store : `${store}~${generation}`, count: lastCount + 1 }
   },

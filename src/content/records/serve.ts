@@ -41,11 +41,11 @@ export interface ServeDeps {
   coverage: PartitionCoverage
   /** Copies the registers that this member takes over; true when it has them all. */
   fill: (stamp: string) => Promise<boolean>
-  /** The work that precedes a listing, with the prefix of the keys that it may write. */
+  /** Functions to run before a listing, each with the prefix of the keys that it may write. */
   listingHooks: Map<() => Promise<unknown> | undefined, string>
   /** True when this peer has no partition left to hand off. */
   isDrained: () => boolean
-  /** Called when a write was issued here for the first time. */
+  /** Gossips a key's record. Called after a write was issued here, and for an `announce` request. */
   onIssued: (key: string) => void
 }
 
@@ -121,7 +121,7 @@ function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
 
 /**
  * Refuses the ballots of compare-and-set.ts under a strict policy, or once there is a layout and all members support
- * it. They would bypass the registers (strict/registers.ts).
+ * layouts. Those ballots would bypass the registers (strict/registers.ts).
  */
 function requireOlderMembers(deps: ServeDeps, key: string): void {
   requireNoPolicy(deps, key)

@@ -1,5 +1,6 @@
-// Synchronizes a partition with another peer: sends the records that it lacks, fetches those that this peer lacks, and
-// merges on both sides. Only records whose hashes differ are transferred. A hand-off uses only the sending half.
+// Synchronizes a partition with another peer: sends the records that the other peer lacks, fetches those that this peer
+// lacks, and merges on both sides. Only records whose hashes differ are transferred. A hand-off uses only the sending
+// half.
 
 import type { Abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'

@@ -1,7 +1,7 @@
-// Reclaims the space of removed keys. A tombstone is deleted once it is 30 days old and every owner has confirmed that
-// it has exactly this version. The primary owner collects the confirmations and then asks all owners to delete it. An
-// unreachable owner blocks the deletion, so that its older value cannot be resurrected. Tombstones of keys that were
-// written strictly are kept.
+// Reclaims the space of removed keys. A tombstone, the marker that a removal leaves, is deleted once it is 30 days old
+// and every owner has confirmed that it has exactly this version. The primary owner collects the confirmations and then
+// asks all owners to delete it. An unreachable owner blocks the deletion, so that its older value cannot be
+// resurrected. Tombstones of keys that were written strictly are kept.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'

@@ -13,11 +13,11 @@ import type { Rules } from './rules.ts'
 export type Permits = (write: { key: string; value: Uint8Array | undefined; author: PeerId; atMs: number }) => boolean
 
 export interface RecordsDeps extends ActivityDeps {
-  /** Default: every member may write every key. */
+  /** Decides which writes are accepted. Default: every member may write every key. */
   permits?: Permits
   membership: Membership
   table: Table
-  /** For state that must not follow this peer into another cluster. Default: `table`. */
+  /** The table for state that must not follow this peer into another cluster. Default: `table`. */
   clusterTable?: Table
   signer: Signer
   broadcast: Broadcast
@@ -44,7 +44,10 @@ export type Level = 'one' | 'quorum' | 'all' | number
 export interface GetOptions extends Abortable {
   /** The answers required, or QUORUM_UNAVAILABLE is thrown. Default: aim at a quorum, but accept fewer. */
   r?: Level
-  /** A linearizable read. Without a majority, it returns the available value, marked `stale`. */
+  /**
+   * A linearizable read. Without a majority, it returns the available value marked `stale`, or throws under a strict
+   * policy.
+   */
   strict?: boolean
   /** A plain read that counts no stand-ins and needs no layout. With too few owners it is marked `stale`. */
   ownersOnly?: boolean
@@ -66,7 +69,8 @@ export interface RemoveOptions extends Abortable {
   /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
   onChosen?: (() => void) | undefined
   /**
-   * For a key that is read strictly: with three or more voters, the write returns before it is copied to the replicas.
+   * For a key that is read strictly: with three or more voters, the write may return before it is copied to the
+   * replicas.
    */
   mayReturnChosen?: boolean | undefined
   /** Called before a refusal if a minority of the voters may still have this write as their vote. */
@@ -106,7 +110,9 @@ export interface Found {
   winner?: ShownSibling | undefined
   /** The version, opaque: for `context` and `ifVersion`. `none` when nothing is known of the key. */
   context: string
-  /** True when fewer owners answered than a quorum: there may be something newer. */
+  /**
+   * True if the value may be outdated: too few owners answered, or a key with a strict policy was not read strictly.
+   */
   stale?: boolean
 }
 
@@ -116,7 +122,8 @@ export interface GetResult extends Found {
   wanted: number
   from: Sources
   /**
-   * Members that run versions without layouts. With them, a strict operation is safe only while membership is stable.
+   * Members whose potluck does not support layouts. With them, a strict operation is safe only while membership is
+   * stable.
    */
   older?: PeerId[]
   /** For a strict read that is `stale`: which machines are missing, and what to do. */
@@ -165,7 +172,7 @@ export interface Voting {
 /** The voters of strict operations, as this member knows them. Only the asynchronous methods contact other members. */
 export interface Votes {
   status(): Voting
-  /** The voters, if some members have no vote because they sleep. */
+  /** The voters, if some members have no vote because they are often off; otherwise undefined. */
   restrictedTo(): readonly PeerId[] | undefined
   /** False if a strict operation on this key would probably fail. */
   hasMajority(key: string): boolean
@@ -207,9 +214,9 @@ export interface RecordCopy {
 }
 
 export interface Listed {
-  /** By key, with `withCopies`. */
+  /** For each key, the members that sent a copy. Set only with `withCopies`. */
   copies?: Map<string, RecordCopy[]>
-  /** In key order; keys without a value (removed ones) are left out. */
+  /** The records in key order. `Records.list` omits removed keys, and `listVersions` includes them. */
   entries: Found[]
   /** Pass this as `after` to get the next page; undefined on the last page. */
   next?: string | undefined

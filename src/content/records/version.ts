@@ -1,8 +1,8 @@
 // Versions: which writes of a key are still current, and what replaced what, without asking any clock. The state of a
 // key is a set of concurrent writes (siblings), each marked with the dot under which a store issued it, and the vector
 // of all dots seen. Merging is commutative, associative and idempotent, so replicas may exchange sets in any order and
-// as often as they like. After "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value Stores"
-// (Preguica, Baquero, Almeida, Fonte, Goncalves, 2012), in the form of version vector sets.
+// as often as they like. Based on "Dotted Version Vectors: Efficient Causality Tracking for Distributed Key-Value
+// Stores" (Preguica, Baquero, Almeida, Fonte, Goncalves, 2012), in the form of version vector sets.
 //
 // Invariant: a replica that has seen a dot of a store has also seen, as current or replaced, every earlier dot of that
 // store for the key. So a store sends a dot only together with its whole set, and issues under a new ID once it has
@@ -12,7 +12,7 @@ import type { PeerId } from '../../core/peer.ts'
 import { recordLimits } from './limits.ts'
 
 export type StoreId = string
-/** A random ID that the author gives a write. A write that is issued twice has two dots and one ID. */
+/** A random ID that the author gives a write. A write that two stores have issued has two dots and one ID. */
 export type WriteId = string
 
 export interface Dot {

@@ -1,5 +1,6 @@
-// Notifies listeners of new versions. Each version is reported once, however this peer learns of it, and never after a
-// newer one. The last reported versions are kept in a bounded cache; once evicted, a version may be reported again.
+// Notifies listeners of new versions of records. Each version is reported once, however this peer learns of it, and
+// never after a newer one. The last reported versions are kept in a bounded cache; once a key is evicted, a repeated or
+// older version may be reported.
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'

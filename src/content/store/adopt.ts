@@ -1,6 +1,7 @@
 // Rebuilds a lost catalog from the files of large blocks, whose names contain their multihashes. Each file is hashed
-// and, if it matches its name, added to the new catalog. Small blocks and pins were stored in the catalog and cannot be
-// recovered; a warning in the log says so.
+// and, if it matches its name, added to the new catalog. Blocks are also recovered from files that hold many: packs of
+// small blocks on added disks, and clones of users' files. Pins and the small blocks that were inside the catalog
+// cannot be recovered; a warning in the log says so.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import * as contentAdvice from '../../advice/content.ts'
@@ -24,7 +25,8 @@ export async function adoptFiles(
   { catalog, files, log }: { catalog: Catalog; files: BlockFiles; log: Log },
   { isLost }: { isLost: boolean },
 ): Promise<void> {
-  // The flag is stored with the first adopted block, so that a crash cannot leave blocks unprotected.
+  // `isRecovered` protects the adopted blocks from automatic garbage collection. It is stored with the first of them,
+  // so that a crash cannot leave any unprotected.
   const wasRecovered = catalog.isRecovered
   catalog.isRecovered = true
   let adopted = 0

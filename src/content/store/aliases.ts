@@ -11,7 +11,7 @@ import type { Table, TableOperation } from '../../core/ports.ts'
 import { sealedCid } from '../../core/sealed.ts'
 
 export interface Alias {
-  /** A raw CID. */
+  /** The CID, with the raw codec, under which the plaintext is stored. */
   hidden: CID
   keyId: string
 }
@@ -21,7 +21,7 @@ const keyIdBytes = 12
 export class Aliases {
   readonly #table: Table
   readonly #pause: () => Promise<void>
-  /** Added, and not durable yet. */
+  /** Aliases that have been added but not yet written to the table. */
   readonly #waiting = new Map<string, Alias>()
   #writing: Promise<void> | undefined
 
@@ -56,7 +56,7 @@ export class Aliases {
     }
   }
 
-  /** The sealed blocks that match. Other work goes on between batches. */
+  /** The sealed CIDs in the table for which `matches` is true. Yields to other work between batches. */
   async where(matches: (sealed: CID) => boolean, { signal }: Abortable): Promise<CID[]> {
     const found: CID[] = []
     for (let from = ''; ; ) {

@@ -5,7 +5,8 @@
 // Clones, `blocks/clones/ID`, are copy-on-write copies of users' files. They share disk space with the originals, which
 // btrfs, XFS and ZFS support on Linux. Each holds many blocks; see clones.ts.
 //
-// An added disk has the same layout in its own directory, and also packs, `packs-SHARD/ID`.
+// An added disk has the same layout in its own directory, and also packs (files of many small blocks),
+// `packs-SHARD/ID`.
 
 import { constants } from 'node:fs'
 import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
@@ -61,7 +62,7 @@ export interface BlockFiles {
   syncShards(names: FileName[]): Promise<void>
   /** Marks files as no longer in flight, because they are in the catalog or have been abandoned. */
   settle(names: FileName[]): void
-  /** Bytes of the file; undefined if there is none. */
+  /** The file's size in bytes; undefined if it does not exist. */
   sizeOf(name: FileName): Promise<number | undefined>
   /** Reads the whole file, or the range `place`. Undefined if there is no such file. */
   read(name: FileName, place?: Place): Promise<Uint8Array | undefined>
@@ -72,7 +73,7 @@ export interface BlockFiles {
   quarantine(name: FileName): Promise<void>
   /** Every file that is there, shard by shard. */
   list(): AsyncIterable<FileName[]>
-  /** Written and not yet in the catalog. */
+  /** True from the start of a file's write until `settle` is called for it. */
   isUnderway(name: FileName): boolean
 }
 
@@ -87,7 +88,7 @@ const retry = sharingRetry()
 export interface DiskFilesDeps {
   random: Random
   home: HomeWatch
-  /** Shared by all disks of a store. */
+  /** The buffer pool, which all disks of a store share. */
   memory?: BlockMemory
   /** Makes files and directories durable with one flush of the drive, or returns false. */
   trySyncWithOneFlush?: ((paths: string[]) => Promise<boolean>) | undefined
@@ -102,7 +103,10 @@ export class DiskFiles implements BlockFiles {
   readonly memory: BlockMemory
   readonly #durable: DurableFiles
   readonly #syncTogether: DiskFilesDeps['trySyncWithOneFlush']
-  /** Limits concurrent calls to an added disk, in case it hangs. The home has no limit: nothing works without it. */
+  /**
+   * Limits concurrent calls to an added disk, in case it hangs. The home directory needs no limit: if it hangs, so does
+   * the peer.
+   */
   readonly #calls: DiskCalls
   readonly #shards = new Map<string, Promise<void>>()
   /** The sync that makes the names of all shards used so far durable; undefined if a new sync is needed. */
@@ -241,7 +245,7 @@ export class DiskFiles implements BlockFiles {
   }
 
   async remove(names: FileName[]): Promise<void> {
-    // If the home directory was replaced, the files belong to another home and must not be deleted.
+    // If the home directory was replaced, the files belong to its replacement and must not be deleted.
     if (names.length > 0) this.#home.requireBlocks()
     for (let at = 0; at < names.length; at += 64)
       await Promise.all(

@@ -16,7 +16,7 @@ export class BlockMemory {
   #free: Uint8Array[] | undefined
   readonly #waiting: ((slot: Uint8Array) => void)[] = []
 
-  /** `reserved` slots are never lent. They are kept for `take`, whose callers return them quickly. */
+  /** `lend` leaves `reserved` slots unused. They are kept for `take`, whose callers return them quickly. */
   constructor(
     reserved: number,
     make: (sizeBytes: number) => ArrayBufferLike | undefined = aligned,

@@ -1,7 +1,8 @@
 // Bounds the space taken by content that is only read. Such blocks are stored until the cache is full, and pass through
 // without being stored after that. The next garbage collection empties the cache: no lease protects these blocks, so
 // even a long read does not keep them. There is no other eviction, because only a collection knows whether a root has
-// come to need a cached block. What mounts read has its own bound, and outlasts collections (recent-blocks.ts).
+// come to need a cached block. Blocks that mounts read have a separate cache, which survives automatic collections
+// (recent-blocks.ts).
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Block } from '../../core/block.ts'
@@ -14,7 +15,7 @@ export class Cache {
   readonly recent: RecentBlocks
   readonly #counts: Catalog['counts']
   bytesMax: number = storeLimits.cacheBytesMax
-  /** True if a block has been turned away since the last collection. */
+  /** True if, since the last collection, a block did not fit beside those already cached. */
   isFull = false
 
   constructor(deps: RecentBlocksDeps) {
@@ -75,7 +76,7 @@ export class Cache {
   }
 }
 
-/** The bound for a store with this capacity, on a disk with this much space for the cache. Pure. */
+/** The cache's size limit for a store with this capacity, on a disk with this much space for the cache. Pure. */
 export function cacheBound(capacity: number, availableBytes: number): number {
   return Math.min(storeLimits.cacheBytesMax, capacity / 10, availableBytes / 4)
 }

@@ -1,7 +1,7 @@
 // The catalog: one database that says which blocks exist, where their bytes are, and what is pinned. A block exists
-// when the catalog says so, and the catalog says so only after its bytes are on the disk. Every change goes through
-// `change`, which runs alone in a transaction and resolves when the result is durable. Changes to table rows and roots
-// can instead be deferred until the next commit.
+// when the catalog says so, and the catalog says so only after its bytes are on the disk. Changes go through `change`
+// or `changeTables`, which run their work one at a time inside a transaction and resolve when the result is durable.
+// Changes to table rows and roots can instead be deferred until the next commit.
 
 import { mkdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -63,7 +63,10 @@ const countNames = [
 ] as const
 /** Version 2 added clones; version 3 added metadata-only roots, loss records and locations. Earlier versions open in place. */
 const formatVersion = 3
-/** The format version once a disk is added. An older potluck then refuses this home, but still opens others. */
+/**
+ * The format version once a disk is added. An older potluck then refuses this home directory, but still opens those
+ * that never had an added disk.
+ */
 const versionWithDisks = 4
 const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
 
@@ -109,12 +112,12 @@ export class Catalog implements AsyncDisposable {
   #isCurrent: boolean
   /** True from the loss of a catalog until the next collection that the user orders. */
   isRecovered: boolean
-  /** Grows with every collection and every loss. */
+  /** A counter that grows with every garbage collection and every lost block. Entries and leases are dated by it. */
   generation: number
   readonly counts: Counts
   /**
-   * False after an older potluck that does not track held blocks has written here, until a collection has recounted
-   * them.
+   * Whether `counts.heldBytes` is valid. False after an older potluck that does not track held blocks has written here,
+   * until a collection has recounted them.
    */
   knowsHeld: boolean
   /** The `held` flag of an entry is ignored if it was set before this generation. */
@@ -233,13 +236,16 @@ export class Catalog implements AsyncDisposable {
     return Array.from(range, ({ key, value }) => ({ key: new Uint8Array(key), entry: decodeEntry(value) }))
   }
 
-  /** Runs `work` in a transaction of its own; resolves when its changes are durable. Throws STORE_FULL, STORE_FAILED, HOME_GONE. */
+  /**
+   * Runs `work` in a transaction, which other queued changes may share; resolves when its changes are durable. Throws
+   * STORE_FULL, STORE_FAILED, HOME_GONE.
+   */
   async change<T>(work: () => T): Promise<T> {
     const gained = countsOf(() => 0)
     const gainedOn = new Map<string, number>()
     const transaction = () => {
       const [before, beforeOn] = [{ ...this.counts }, new Map(this.#diskBytes)]
-      // First, because LMDB keeps the changes of work that throws.
+      // Raise the version first, because LMDB keeps the changes of work that throws.
       if (!this.#isCurrent) this.#raiseVersion(formatVersion)
       const done = work()
       for (const name of countNames) gained[name] = this.counts[name] - before[name]
@@ -366,7 +372,7 @@ export class Catalog implements AsyncDisposable {
     void this.#losses.put(key, varintBytes(this.generation++))
   }
 
-  /** Within `change`. */
+  /** Within `change`: deletes the note that a block was lost. */
   forgetLoss(key: Uint8Array): void {
     void this.#losses.remove(key)
   }

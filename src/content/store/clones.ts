@@ -1,6 +1,7 @@
 // The index of which blocks are stored in which clones. A clone is a copy of a user's file that shares disk space with
-// it until the file is changed. It holds many blocks, and is deleted when the catalog lists none of them in it. A clone
-// that has lost only some blocks is flagged, and `tidyClones` decides whether the rest justify its space.
+// it until the file is changed. It holds many blocks, and is deleted when the catalog lists none of them in it. When a
+// block is unlisted from a clone, the clone gets a *note* with flags, and `tidyClones` decides whether the remaining
+// blocks justify its space. Packs (files of small blocks) are indexed in the same way.
 import type { OrderedMap } from './ordered-map.ts'
 
 /** A clone that contains blocks which the catalog no longer lists in it. */

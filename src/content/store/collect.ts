@@ -1,5 +1,6 @@
-// Mark-and-sweep garbage collection, concurrent with all other work. Marks are kept in memory (marking.ts), so a collection writes
-// only for the blocks that it deletes and for those whose `held` flag changes. It begins by raising the catalog's generation:
+// Mark-and-sweep garbage collection, concurrent with reads and writes. Marks are kept in memory (marking.ts), so a
+// collection changes only the entries of blocks that it deletes or whose `held` flag changes. It begins by raising the
+// catalog's *generation*, the counter by which blocks and leases are dated:
 //
 //   - a block written or touched after the start has the new generation and stays;
 //   - a block under a lease that was open at the start has at least that lease's generation and stays, even if the lease ends
@@ -28,7 +29,7 @@ export interface Collected {
   /** Blocks deleted, and their bytes. */
   blocks: number
   bytes: number
-  /** Blocks that stay. */
+  /** The number of blocks left in the store. */
   kept: number
   /** Pins with missing or unreadable blocks, and named roots that have lost a node. */
   incomplete: CID[]
@@ -63,7 +64,10 @@ export interface Leased {
   collection: number
 }
 
-/** Starts a count for every component that holds content, and combines them; undefined if there is none. */
+/**
+ * Starts a recount of held bytes in each component that holds content for the cluster, and combines the recounts.
+ * Undefined if no component does.
+ */
 export function jointCount(counters: Iterable<() => HeldCount>): HeldCount | undefined {
   const counts = Array.from(counters, (begin) => begin())
   if (counts.length <= 1) return counts[0]
@@ -115,7 +119,7 @@ async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promis
   return [...incomplete.values()]
 }
 
-/** Records the losses that marking found, and removes records that no root needs. */
+/** Records the losses that marking found, and forgets earlier losses that affect no root. */
 async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshold: number): Promise<void> {
   if (marking.unrecordedLosses.size > 0)
     await catalog.change(() => {

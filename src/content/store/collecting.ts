@@ -23,7 +23,10 @@ export interface CollectingDeps {
 }
 
 export interface CollectingOptions {
-  /** The most bytes that the store may use, not counting references; 0 or undefined for no limit but the disk. */
+  /**
+   * The size that the store should stay below, not counting blocks in users' files; 0 or undefined for no limit but the
+   * disk.
+   */
   capacity?: number | undefined
   'cache.size'?: number
 }
@@ -63,7 +66,7 @@ export class Collecting extends WakeableWorker {
     this.#last = { endedMs: deps.clock.monotonicMs(), tookMs: undefined, garbage: deps.store.garbage() }
   }
 
-  /** The most bytes that the store may use; 0 or undefined for no limit but the disk. */
+  /** The size that the store should stay below; 0 or undefined for no limit but the disk. */
   set capacity(bytes: number | undefined) {
     this.#capacity = bytes || Number.POSITIVE_INFINITY
     this.#deps.store.cache.bytesMax = cacheBound(this.#capacity, Number.POSITIVE_INFINITY)
@@ -80,8 +83,8 @@ export class Collecting extends WakeableWorker {
   }
 
   /**
-   * Requests a collection after pins were removed or a fetch ended incomplete. It runs a few seconds later, so that it
-   * also covers removals that follow.
+   * Requests a collection after pins were removed or a fetch ended incomplete. It waits at least a few seconds, so that
+   * it also covers removals that follow.
    */
   soon(): void {
     if (this.#wantedMs !== undefined && !this.#running) return

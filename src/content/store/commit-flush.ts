@@ -1,4 +1,5 @@
-// Flushes the drive's cache after a commit, where the database does not. On macOS, Node.js implements `fsync` with F_FULLFSYNC.
+// Flushes the drive's cache after a database commit, which LMDB does not do on macOS. There, Node.js implements `fsync`
+// with F_FULLFSYNC, which empties that cache.
 import fs from 'node:fs/promises'
 import { whenFree } from '../../base/open-files.ts'
 

@@ -1,8 +1,9 @@
 // Orders the changes of the catalog, and commits all that wait in one transaction. A deferred change starts no commit: it joins
-// the next one. No change is durable before the deferred ones that preceded it, so a crash loses only the last few of them.
+// the next one. Changes become durable in order, so of the deferred changes a crash loses only those made since the
+// last commit.
 
 export interface Transactions {
-  /** Runs the work alone, at some later time; all of its changes are made, or none. */
+  /** Runs the work alone, at some later time; the changes that it has made are committed atomically. */
   transaction<T>(work: () => T): Promise<T>
   /** Like `transaction`, for work that reads nothing. The work runs at once, and another thread applies its changes. */
   batch?(work: () => void): Promise<unknown>
@@ -12,7 +13,7 @@ interface Queued {
   work: () => void
   reads: boolean
   onCommitted: () => void
-  /** Absent for a deferred change, which is retried with the next commit instead. */
+  /** Called if the commit fails. Absent for a deferred change, which is retried with the next commit instead. */
   onFailed?: (error: unknown) => void
 }
 

@@ -1,5 +1,6 @@
-// lmdb prints the stack of every failed commit with `console.error`, and has no option against it. The same error reaches the
-// caller, so on a full disk the traces only bury the log. While a commit runs they are left out; all other output passes.
+// lmdb prints the stack of every failed commit with `console.error`, and has no option to turn that off. The same error
+// reaches the caller, so on a full disk the traces only bury the log. While a commit runs, this file suppresses those
+// traces and lets other output through.
 
 let commits = 0
 let restore = (): void => {}

@@ -1,4 +1,4 @@
-// Measures a disk's total size and the space available to this user. The result is only a snapshot, because other
+// Measures a disk's total size and the space available to this user. The result can be outdated at once, because other
 // programs write to the disk too.
 import type { StatsFs } from 'node:fs'
 import { stat, statfs } from 'node:fs/promises'
@@ -7,7 +7,9 @@ import { reservedOf, reserves } from '../../core/reserves.ts'
 export interface DiskSpace {
   freeBytes: number
   totalBytes: number
-  /** For a sum over several disks: how many of the free bytes belong to their reserves. */
+  /**
+   * For a sum over several disks: how many of the free bytes belong to their reserves, the space meant to stay free.
+   */
   reserveBytes?: number
 }
 
@@ -15,12 +17,12 @@ export function reserveOf({ totalBytes, reserveBytes }: DiskSpace): number {
   return reserveBytes ?? reservedOf(totalBytes, reserves.content)
 }
 
-/** What may be used without touching the reserve. */
+/** The free bytes beyond the reserve. */
 export function spareOf(space: DiskSpace): number {
   return Math.max(0, space.freeBytes - reserveOf(space))
 }
 
-/** The room for new blocks: that of the added disks, or else that of the home's disk. */
+/** The room for new blocks: on the added disks if there are any, otherwise on the disk of the home directory. */
 export async function blockSpace(peer: {
   home: { space(): Promise<DiskSpace> }
   store: { disks: { space(): Promise<DiskSpace | undefined> } }

@@ -9,7 +9,7 @@ interface Life {
   generation: number
   /**
    * A generation in which the store already had the block. It is encoded times two, in the field where older versions
-   * kept their garbage collection mark.
+   * of potluck kept their garbage collection mark.
    */
   since: number
   /** Set if the block counts against the space that this peer offers to its cluster. */
@@ -19,8 +19,8 @@ interface Life {
 export interface Held {
   generation: number
   /**
-   * True if a lease for content that is about to be held set the flag; false if a collection reached the block from a
-   * held root.
+   * True if `held` was set by a write under a lease, for content that this peer is about to hold; false if a garbage
+   * collection set it.
    */
   isLeased: boolean
 }

@@ -26,7 +26,7 @@ export function isUnreadable(error: unknown): boolean {
   return ['NOT_FOUND', 'CORRUPT', 'REFERENCE_CHANGED'].includes(codeOf(error) ?? '')
 }
 
-/** No location of a block has its bytes any more. `path` is one of them, if any is left. */
+/** The error for a block that none of the user's files contains any more. `path` is one of those files, if known. */
 export function referenceChanged(cid: CID, path: string | undefined): StoreError {
   const file = path === undefined ? `the file that held block ${cid}` : `the file ${path}`
   return new StoreError(
@@ -64,7 +64,7 @@ export function writeError(error: unknown, directory: string): StoreError {
 
 /**
  * Converts a failure to open the catalog. System errors are never reported as damage, because following the advice for
- * damage would cost an intact home its pins.
+ * damage would discard the pins of an intact catalog.
  */
 export function openError(error: unknown, path: string): StoreError {
   // Opening can fail as a write does, because it creates the maps that the catalog of an older potluck lacks.

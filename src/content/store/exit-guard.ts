@@ -1,7 +1,7 @@
 // Lets a process exit while lmdb's writer thread waits for a transaction's JavaScript callback. After `process.exit()`
 // or an uncaught exception the callback never runs, and Node.js would wait for the thread forever. The wait cannot be
-// cancelled, so the process replaces itself with a shell that exits with the same code. For the catalog that is a
-// crash, which loses nothing that was acknowledged.
+// cancelled, so where `execve` and /bin/sh exist, the process replaces itself with a shell that exits with the same
+// code. For the catalog that is a crash, which loses nothing that was acknowledged.
 import { existsSync } from 'node:fs'
 import type { Transactions } from './commit-queue.ts'
 

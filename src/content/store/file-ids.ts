@@ -1,6 +1,6 @@
-// The ID of a block file identifies its disk. In the home it is 12 hexadecimal digits. On an added disk it is the
-// disk's tag, a letter that is not a hexadecimal digit, followed by 11 base 32 characters. Only those 11 appear in the
-// file's name, and for a pack the first of them is `z`.
+// The ID of a block file identifies its disk. In the home directory it is 12 hexadecimal digits. On an added disk it is
+// the disk's tag, a letter other than `a` to `f`, followed by 11 base 32 characters. Only those 11 appear in
+// the file's name, and for a pack the first of them is `z`.
 import type { Random } from '../../base/random.ts'
 
 export const homeTag = ''

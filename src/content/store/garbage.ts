@@ -5,7 +5,7 @@ import type { Leased } from './collect.ts'
 
 /** What a collection might free. */
 export interface Garbage {
-  /** An estimate that ignores removed roots. */
+  /** The estimated size of the garbage, not counting blocks that removed roots have left behind. */
   bytes: number
   isCacheFull: boolean
   /** Pins removed since the store was opened. */

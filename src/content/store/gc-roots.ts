@@ -17,7 +17,7 @@ export interface Pin {
   cid: CID
   /** True to keep the whole DAG, false to keep only this block. */
   recursive: boolean
-  /** Raw blocks below it are not kept. */
+  /** If set, only the DAG's linking blocks are kept, and not its raw leaves. */
   metadataOnly?: true
   /** Wall time, milliseconds since 1970. */
   addedMs: number
@@ -54,7 +54,7 @@ export class GcRoots extends NamedRoots {
     await this.#catalog.change(() => void this.#catalog.pins.put(keyOf(cid), value))
   }
 
-  /** False if it was not pinned. Durable when it resolves. */
+  /** Removes a pin, durably when this resolves. Returns false if the CID was not pinned. */
   async remove(cid: CID, reason: Reason): Promise<boolean> {
     if (!this.get(cid)) return false
     await this.change({ edits: [{ name: cid, root: undefined }], reason })
@@ -70,7 +70,7 @@ export class GcRoots extends NamedRoots {
     return this.#catalog.pins.getCount() - Array.from(this.#catalog.pins.getRange({ end: firstPin })).length
   }
 
-  /** In the order of codec and multihash. Safe while pins come and go. */
+  /** All pins, ordered by codec and multihash. Pins may be added or removed during the iteration. */
   *list(): Generator<Pin> {
     for (const { value } of this.#catalog.pins.getRange({ start: firstPin, snapshot: false })) yield parsePin(value)
   }

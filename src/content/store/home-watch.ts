@@ -1,7 +1,7 @@
 // Detects that the home directory is no longer the one that was opened. A process can keep writing to files that were
 // deleted, moved away or hidden by a mount; the writes succeed, but are gone at the next start. The store therefore
 // checks here before it reports a write as durable, treats a file as lost, or deletes one. A failure is permanent,
-// because the state in memory belongs to the original home.
+// because the state in memory belongs to the original directory.
 import { lstatSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { StoreError } from './errors.ts'
@@ -15,11 +15,11 @@ export interface HomeWatch {
   requireBlocks(): void
   /** Like `requireBlocks`, and also throws if the catalog was overwritten in place, as when `cp` restores a backup. */
   requireAll(): void
-  /** Resolves when the home was found gone. */
+  /** Resolves with the error when one of these checks first fails. */
   readonly gone: Promise<StoreError>
 }
 
-/** For a store that has no home, in memory. */
+/** A watch that never fails, for a store in memory. */
 export const noHome: HomeWatch = {
   requireCatalog() {},
   requireBlocks() {},

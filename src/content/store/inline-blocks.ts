@@ -1,6 +1,6 @@
-// Stores the bytes of small blocks inside the catalog, at first under their hash. In a large catalog each such write
-// would rewrite its own path of the B-tree, so new blocks are then keyed by consecutive numbers, called slots, and the
-// blocks of one transaction share their pages.
+// Stores the bytes of small blocks inside the catalog, keyed by hash while the catalog is small. In a large catalog
+// each write under a hash would rewrite its own path of the B-tree, so new blocks are then keyed by consecutive
+// numbers, called slots, and the blocks of one transaction share their pages.
 import { storeLimits } from './limits.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
@@ -40,7 +40,7 @@ export class InlineBlocks {
     return place
   }
 
-  /** Within a transaction. */
+  /** Must be called within a transaction. */
   remove(key: Uint8Array, place: Place): void {
     this.#bytes.remove(inlineKey(key, place))
   }

@@ -1,5 +1,6 @@
 // A lease protects from garbage collection every block written or touched in its generation or a later one, until it
-// ends. The generation is a counter that each collection advances, so a lease need not track individual blocks.
+// ends. The generation is a counter that each collection advances, so a lease need not track individual blocks. A lease
+// with `isCache` protects nothing.
 import type { Lease, LeaseOptions } from '../../core/ports.ts'
 
 /**

@@ -24,8 +24,8 @@ export const storeLimits = {
   /** The least size that a block counts as in the mounts' cache. This bounds its index to about 1% of `cache.size`. */
   recentBlockBytesMin: 16 * 1024,
   /**
-   * Eviction from the mounts' cache begins at the first fill level, so that reads need not wait. It shrinks the cache
-   * to the second, which frees enough to justify a collection.
+   * Eviction from the mounts' cache begins at `evictFromPart` of its size, so that reads need not wait. It shrinks the
+   * cache to `evictToPart`, which frees enough to justify a collection.
    */
   evictFromPart: 0.9,
   evictToPart: 0.7,
@@ -44,7 +44,7 @@ export const storeLimits = {
   /** A pack (a file of small blocks) is closed at this size, which bounds what deleting one block rewrites. */
   packBytes: MiB,
   /**
-   * A home with added disks keeps DAG nodes up to this size in its catalog. Larger ones are rare, and mostly content.
+   * A store with added disks keeps DAG nodes up to this size in its catalog. Larger ones are rare, and mostly content.
    */
   nodeBytesMax: MiB / 4,
   /** Reads of an added disk that fail in a row before the disk counts as failed. */
@@ -89,7 +89,7 @@ export const storeTimes = {
   missingFileMs: 60_000,
   /** Locations in a file that has been missing for this long are removed. It may be on a disk that is rarely attached. */
   missingFileExpiryMs: 30 * 24 * 3_600_000,
-  /** How often a running peer reads the markers of its disks. Copies on a disk that has gone count for at most this long. */
+  /** How often a peer that is not idle reads the marker files of its added disks, to notice that one has gone. */
   diskCheckMs: 2_000,
   /** How long the disk monitor sleeps when no disk is added. Adding one wakes it. */
   noDisksMs: 24 * 3_600_000,
@@ -97,7 +97,7 @@ export const storeTimes = {
   diskAnswerMs: 60_000,
   /** A status request or a write waits this long for the check of a disk, and then uses the previous result. */
   diskBriefMs: 1_000,
-  /** When a disk has not answered for this long, its pending writes go to another disk. */
+  /** When a disk has not answered for this long, its pending writes go to another disk if one has room. */
   diskSlowMs: 5_000,
   /** A disk that has failed with errors is tried again after this long. */
   diskRetryMs: 60_000,
@@ -111,11 +111,14 @@ export const storeTimes = {
   fileTimeMs: 3_000,
   /** How often the room left in the store and on the disk is checked. */
   collectPollMs: 60_000,
-  /** Least time between two collections for lack of room: each reads the nodes of all pins. */
+  /** Least pause before a collection that is triggered by garbage or a full cache: each reads the nodes of all pins. */
   collectEveryMs: 3 * 60_000,
   /** When space is short and named roots were replaced, the next collection runs at most this long after the last. */
   collectMostMs: 12 * 3_600_000,
-  /** How often the home and a batch of block files are checked for existence, which detects an emptied directory. */
+  /**
+   * How often the home directory and a batch of block files are checked for existence, which detects an emptied
+   * directory.
+   */
   filesCheckMs: 30_000,
   /** Each block file is checked for existence once in this period, unless `filesCheckedMax` limits the rate. */
   filesCycleMs: 24 * 3_600_000,

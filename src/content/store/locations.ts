@@ -11,7 +11,7 @@ import { bytesOfText, sameBytes } from '../../base/bytes.ts'
 import { sha256Text } from '../../core/block.ts'
 import type { OrderedMap } from './ordered-map.ts'
 
-/** Why a location is kept, as bits: for as long as the file matches, or for as long as the catalog lists the block. */
+/** Why a location is kept, as bits. `lasting`: while the file matches. `listed`: while the catalog lists the block. */
 export const uses = { lasting: 1, listed: 2 }
 
 export interface Location {
@@ -32,7 +32,7 @@ export interface FileRow {
   path: string
   /** The file's modification time when the latest location was recorded or checked; 0 if unknown. */
   mtimeMs: number
-  /** Wall time; 0 if the file was there at the last check. */
+  /** The wall time at which the file was first found missing; 0 if the file was there at the last check. */
   missingSinceMs: number
 }
 

@@ -13,7 +13,7 @@ const rowOf = (multihash: Uint8Array): string => Buffer.from(multihash).toString
 export class LooseBlocks {
   readonly #catalog: Catalog
   readonly #kept: TransactionalTable
-  /** The blocks that the application has deleted since the last collection. */
+  /** The blocks that the application has deleted and that no collection has handled yet. */
   readonly #deleted: TransactionalTable
   #mayKeepAny: boolean | undefined
   readonly #oldestLease: () => number | undefined
@@ -30,7 +30,10 @@ export class LooseBlocks {
     return this.#mayKeepAny && this.#kept.get(rowOf(multihash)) !== undefined
   }
 
-  /** True if the next collection may delete this block, or without a CID any block, at the application's request. */
+  /**
+   * True if the application has deleted this block, no collection has handled it yet, and no lease protects it. Without
+   * a CID, true if any deletion is pending.
+   */
   awaitsCollection(cid?: CID): boolean {
     if (!cid) return hasRows(this.#deleted)
     const row = rowOf(cid.multihash.bytes)

@@ -1,8 +1,8 @@
 // The mark phase of garbage collection: walks the DAGs of all roots and records in memory which blocks they reach.
 //
-// A node that is absent has no children to keep if it was never fetched. If it was lost, its children may be the only copies and
-// cannot be identified, so every block that the store had at the time of the loss is protected until the node is back or no root
-// needs it. The catalog records each loss with its generation.
+// A node (a block that links to others) that is absent has no children to keep if it was never fetched. If it was lost,
+// its children may be the only copies and cannot be identified, so every block that the store had at the time of the
+// loss is protected until the node is back or no root needs it. The catalog records each loss with its generation.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -97,7 +97,7 @@ export class Marking {
     const { catalog, reader, linksOf } = this.#deps
     const { signal } = this.#options
     const key = cid.multihash.bytes
-    // A node on an absent disk is listed and cannot be read.
+    // A node on a missing disk is still listed, so it is not treated as absent; reading it fails below.
     if (!impliedBytes(cid) && !catalog.has(key) && !catalog.listed(key)) return this.#absent(key, root)
     let block: Block
     try {
@@ -125,7 +125,7 @@ export class Marking {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
     if (lostIn === undefined && root.isNamed) return true
-    // A pin was complete when it was made, so this node was lost under an older version that recorded no losses.
+    // A pin was complete when it was made, so this node was lost under an older potluck that recorded no losses.
     if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
     this.protectedUpTo = Math.max(this.protectedUpTo, lostIn ?? catalog.generation)
     return false

@@ -21,7 +21,7 @@ export type Commit = () => Promise<void>
 export class MemoryDisk {
   /** The maps of the database, by name. */
   readonly maps = new Map<string, Map<string, unknown>>()
-  /** The bytes of block files, by name. */
+  /** The durable block files, by file ID. */
   readonly files = new Map<string, FileName & { bytes: Uint8Array }>()
   /** Files whose bytes are durable, and whose names are not yet. */
   readonly unnamed = new Map<string, FileName & { bytes: Uint8Array }>()
@@ -33,7 +33,7 @@ export class MemoryDisk {
   filesMade = 0
   /** Grows with every crash. */
   life = 0
-  /** Grows whenever a block or pin is durably added or removed, so that a checker can skip an unchanged disk. */
+  /** Grows with durable changes other than those of tables, so that a checker can skip an unchanged disk. */
   changes = 0
 
   /** Loses what is not durable. Stores that are open on the disk can no longer write; open another one. */

@@ -1,5 +1,5 @@
 // An in-memory version of the database's ordered maps. Reads are direct, while `put` and `remove` go through a
-// callback, so that the owner can run them in transactions.
+// callback, so that the simulated database can run them in transactions.
 
 import { bisect } from '../../base/bisect.ts'
 import { textOf } from '../../base/bytes.ts'

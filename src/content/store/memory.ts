@@ -31,7 +31,7 @@ export async function openMemoryStore({
   linksOf: LinksOf
   clock?: Clock
   commit?: Commit
-  /** Users' files; without it, locations are read from the real disk. */
+  /** Reads a simulated user's file. Without it, blocks in users' files are read from the real disk. */
   userFile?: UserFile
   /** Whether the disk can clone those files. */
   clones?: boolean

@@ -1,7 +1,8 @@
-// Detects block files that were deleted or lost by the disk. A scrub takes a month, so this worker only checks that the
-// files exist, a batch at a time in key order. That order is unrelated to the directory layout, so each batch is a
-// random sample, and an emptied directory is noticed within half a minute. One missing file triggers a check of all.
-// Missing blocks are removed from the catalog and reported to the components that maintain copies.
+// Detects block files that were deleted or lost by the disk. The scrub, which reads every block, takes a month, so this
+// worker only checks that the files exist, a batch at a time in key order. That order is unrelated to the directory
+// layout, so each batch is a random sample, and an emptied directory is noticed within half a minute unless the peer is
+// idle. One missing file triggers a check of all. Missing blocks that cannot be restored from a user's file are removed
+// from the catalog and reported to the components that maintain copies.
 
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -75,7 +76,9 @@ export class MissingFiles implements Worker {
     return { next: 'later', delayMs: storeTimes.filesCheckMs }
   }
 
-  /** The size of the next batch, chosen so that every file is checked once a day. */
+  /**
+   * The size of the next batch, chosen so that every file is checked at least once a day if `filesCheckedMax` allows.
+   */
   #pace(): number {
     const { blocks } = this.#deps.store.stats()
     const nowMs = this.#deps.clock.monotonicMs()

@@ -1,6 +1,6 @@
 // The store of a home directory: blocks, pins and tables on the disk. `openStore` needs no scan after a crash: leftover
-// files are invisible, because a block exists only once the catalog lists it. Only one process may open a home at a
-// time, so the caller must hold the home's lock.
+// files are invisible, because a block exists only once the catalog lists it. Only one process may open a home
+// directory at a time, so the caller must have locked the directory.
 
 import { realpath } from 'node:fs/promises'
 import type { CID } from 'multiformats/cid'
@@ -255,7 +255,10 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
 
-  /** Deletes the blocks that no root or lease needs, and the leftovers of crashes. Collections run one at a time. */
+  /**
+   * Deletes the blocks that nothing protects (see collect.ts), and the leftovers of crashes. Collections run one at a
+   * time.
+   */
   gc(options: CollectOptions = {}): Promise<Collected> {
     const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
     const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
@@ -328,12 +331,12 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     await this.#discard(await missingAmong({ catalog: this.#catalog, files: this.#files }, listed, options))
   }
 
-  /** Throws HOME_GONE if the home was deleted, moved or replaced since it was opened. */
+  /** Throws HOME_GONE if the home directory was deleted, moved or replaced since it was opened. */
   requireHome(): void {
     this.#catalog.home.requireAll()
   }
 
-  /** Resolves when the home is found to be deleted, moved or replaced. Nothing can be written after that. */
+  /** Resolves when the home directory is found to be deleted, moved or replaced. Nothing can be written after that. */
   get homeGone(): Promise<StoreError> {
     return this.#catalog.home.gone
   }

@@ -1,6 +1,6 @@
 // What the catalog needs of each map in its database, so that it also runs over a disk in memory.
 
-/** An ordered map in the database. Changed only within a transaction. */
+/** An ordered map in the database. Changes must be made within a transaction, unless `DeferringMap` defers them. */
 export interface OrderedMap<Value = Uint8Array, Key = Uint8Array> {
   get(key: Key): Value | undefined
   /**
@@ -11,7 +11,7 @@ export interface OrderedMap<Value = Uint8Array, Key = Uint8Array> {
   remove(key: Key): unknown
   doesExist(key: Key): boolean
   getCount(): number
-  /** Entries from `start` to before `end`, in key order, as they were when the reading began. */
+  /** Entries from `start` to before `end`, in key order. With `snapshot: false`, later changes may be visible. */
   getRange(options: {
     start?: Key
     exclusiveStart?: boolean

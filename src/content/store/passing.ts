@@ -1,8 +1,8 @@
 // A fast read path for callers that only forward a block's bytes, such as the gateway. It reads into pooled buffers,
 // because allocating one per block costs more than the read. A block verified within the last minute is not hashed
-// again unless its file has changed. That is as safe as hashing every time: the verified bytes are still in the page
-// cache, and a slow client can take minutes to receive a block after its verification anyway. Every unusual case falls
-// back to the ordinary read path.
+// again unless its file has changed or the caller asks for it. That adds little risk: the verified bytes are normally
+// still in the page cache, and a slow client can take minutes to receive a block after its verification anyway. Every
+// unusual case falls back to the ordinary read path.
 
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'

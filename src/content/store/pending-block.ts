@@ -1,11 +1,13 @@
-// The blocks that a writer has accepted, and how its commit enters them in the catalog. The bytes of files and packs
-// are durable by then.
+// The blocks that a `StoreWriter` has accepted, and how its next transaction enters them in the catalog. The bytes of
+// files and packs are durable by then.
 import type { FileName } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import type { Packed } from './disks/spread-files.ts'
 
 export type PendingBlock =
-  /** A small block or a node. A home with added disks puts it into a pack, unless it is a node. */
+  /**
+   * A small block, or a node (a block with links). With added disks, all but nodes may go into a pack (disks/packs.ts).
+   */
   | { kind: 'inline'; key: Uint8Array; bytes: Uint8Array; isNode: boolean }
   | { kind: 'file'; key: Uint8Array; sizeBytes: number; fileId: string }
   | { kind: 'reference'; key: Uint8Array; sizeBytes: number }
@@ -23,7 +25,7 @@ export function applyPendingBlock(
   packed: Packed | undefined,
 ): FileName[] {
   const old = catalog.listed(pending.key)
-  // Generation 0 is older than every lease.
+  // A block that is only cached gets generation 0, which is older than every lease, so no lease protects it.
   const generation = leased.isCache ? (old?.generation ?? 0) : catalog.generation
   const held = leased.isHeld && { held: { generation, isLeased: true } }
   const isInPlace =

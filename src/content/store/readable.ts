@@ -1,5 +1,6 @@
 // All blocks that can be read on this machine: those that the store lists, and those that only have a location in a user's file.
-// This view is for reading and for serving other peers. Whatever counts copies uses the store itself.
+// This view is for reading and for serving other peers. Code that counts copies uses the store itself, since users'
+// files can change.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { type Block, type LentMemory, requireKnownHash } from '../../core/block.ts'
@@ -62,7 +63,7 @@ export class ReadableBlocks implements BlockStore {
     return this.#deps.store.writer(lease)
   }
 
-  /** True for a block that has a location and no entry. */
+  /** True for a block that is recorded in a user's file but has no catalog entry. */
   #isUnlisted({ multihash }: CID): boolean {
     const { catalog } = this.#deps
     return catalog.locations.mayHaveAny && !catalog.has(multihash.bytes) && !!catalog.locations.next(multihash.bytes)

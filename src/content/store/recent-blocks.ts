@@ -1,5 +1,6 @@
-// The part of the cache that outlasts collections and restarts: the blocks that mounts have read, in the order of their last use.
-// Eviction only withdraws this protection and runs a collection, so it cannot delete a block that a root or a lease needs.
+// The part of the cache that survives automatic garbage collections and restarts: the blocks that mounts have read, in
+// the order of their last use. Eviction only withdraws this protection and runs a collection, so it cannot delete a
+// block that a root or a lease needs.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
@@ -107,8 +108,8 @@ export class RecentBlocks {
     const stuck: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
-      // Generation 0 means that the block was only ever cached. If it survived, an unproven group lists it. Keep
-      // counting it, or reading could add such blocks without limit.
+      // Generation 0 means that the block was only ever cached. If it survived, a root keeps it, such as that of a
+      // group whose copy is not proven yet. Keep counting it, or reading could add such blocks without limit.
       const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
       if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
       else this.#set(row, undefined)

@@ -1,11 +1,13 @@
-// Blocks whose bytes are in users' files: those of `add --reference`, of files that `get` wrote, and of folders. A block can have
-// many locations, which are tried in turn. Every read is verified by hash, so nothing else in a user's file is ever disclosed.
+// Blocks whose bytes are in users' files: those of `add --reference`, of files that `get` wrote, and of folders. A
+// block can have many locations (a file and an offset), which are tried in turn. Every read is verified by hash, so
+// nothing else in a user's file is ever disclosed.
 //
 // A location alone never makes a block count as stored. Only `add --reference` also lists its blocks in the catalog, as entries of
 // kind `reference`, which pins can keep and garbage collection removes.
 //
 // A location is removed when its bytes are found to differ. A missing file may be on an unmounted disk, so its locations expire
-// only after weeks. Locations of listed blocks stay in both cases, since a pin has no other way to recover.
+// only after weeks. Locations from `add --reference` stay in both cases while the block is listed, so that the pin
+// recovers if the file is restored.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../base/abort.ts'

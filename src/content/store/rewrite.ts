@@ -1,6 +1,6 @@
-// Writes a new copy of blocks that the catalog lists: when they are repaired, when their clone or pack is compacted,
-// and when their disk is removed. The new copy is durable before one transaction replaces the old entry, so a crash
-// leaves one of the two copies listed, and at worst the other as an orphaned file.
+// Writes a new copy of blocks that the catalog lists: when they are repaired, when a file that holds many blocks (a
+// clone or pack) is compacted, and when their disk is removed. The new copy is durable before one transaction replaces
+// the old entry, so a crash leaves one of the two copies listed, and at worst the other as an orphaned file.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { eachOf } from '../../base/parallel.ts'
@@ -29,8 +29,8 @@ export interface MoveDeps extends RewriteDeps {
 type Copy = Listed & { bytes: Uint8Array; isNode?: boolean }
 
 /**
- * Returns the blocks that were replaced, whose old files the caller must delete. The others were changed or removed
- * meanwhile.
+ * Returns the blocks that were replaced, whose old files the caller must delete. A block is skipped if its entry was
+ * changed or removed meanwhile.
  */
 export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly Copy[]): Promise<Listed[]> {
   const [own, packed] = [new Map<Copy, FileName>(), new Map<Copy, Packed>()]
@@ -82,7 +82,7 @@ export async function move(deps: MoveDeps, some: readonly Listed[]): Promise<Lis
   return await rewrite(deps, copies)
 }
 
-/** Splits blocks into batches that are each large enough to justify a commit. */
+/** Splits blocks into batches for one transaction each, limited in size and in number of blocks. */
 export function* inBatches(all: readonly Listed[]): Generator<Listed[]> {
   let [from, sizeBytes] = [0, 0]
   for (const [at, { entry }] of all.entries()) {

@@ -48,7 +48,7 @@ export class Scrub implements Worker {
     this.#deps = deps
   }
 
-  /** Blocks that could not be read since the start. */
+  /** The number of corrupt or unreadable blocks found since the peer started. */
   get problems(): number {
     return this.#problems
   }

@@ -8,7 +8,7 @@ const unsupported = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EISDIR', 'EBADF']
 /** Write access to a directory can be denied although files may be created in it. */
 const noWriteAccess = ['EPERM', 'EACCES', 'EBUSY']
 
-/** Throws what the disk throws, unless that only means that it cannot sync directories. */
+/** Rethrows file system errors, except those that only mean that the directory cannot be synced here. */
 export async function syncDirectory(path: string): Promise<void> {
   const { syncNeedsWriteAccess } = platform
   try {

@@ -1,10 +1,10 @@
-// Compacts clones (copy-on-write snapshots of users' files) in which the catalog no longer lists all blocks. Either the
+// Compacts clones (copy-on-write copies of users' files) in which the catalog no longer lists all blocks. Either the
 // user has changed the file, so that the old clone takes space of its own and a newer one has most of its blocks, or
 // part of the clone is garbage that must be removed from the disk. The remaining blocks are then rewritten as ordinary
-// blocks, and the clone is deleted.
+// blocks, and the clone is deleted. A clone without garbage is kept while more than half of its bytes are listed.
 //
-// A pack (a file of small blocks) is rewritten whenever a block is removed from it, because unlisted bytes could not be
-// deleted later.
+// A pack (a file of small blocks) is rewritten if any block was removed from it, because garbage collection cannot find
+// bytes that the catalog no longer lists.
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import { adopt } from './adopt.ts'

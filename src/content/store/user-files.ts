@@ -38,7 +38,7 @@ export const diskUserFiles: UserFiles = {
     ),
 }
 
-/** Files whose whole content a function returns. */
+/** A simulated `UserFiles`. `contentOf` returns a file's whole content, or undefined if it is missing. */
 export function memoryUserFiles(contentOf: (path: string) => Uint8Array | undefined): UserFiles {
   return {
     async read(path, offset, bytes) {

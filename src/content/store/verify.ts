@@ -1,5 +1,6 @@
-// Verifies stored blocks against their hashes, checks that their files exist, and handles orphaned files. A corrupt
-// block is quarantined, so that it counts as missing and can be fetched again.
+// Verifies stored blocks against their hashes, checks that their files exist, and handles files that the catalog does
+// not list. A corrupt block is restored from a user's file if possible; otherwise it counts as missing and can be
+// fetched again.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import * as diskAdvice from '../../advice/disks.ts'

@@ -4,7 +4,8 @@
 // files.
 //
 // A block that is already stored is verified before its write is skipped: it may have become corrupt, and the caller
-// may soon have no other copy. A block in a clone replaces any other copy, because it takes no extra space.
+// may soon have no other copy. A block in a clone (a copy-on-write copy of a user's file) replaces any other copy,
+// because it takes no extra space.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -67,7 +68,7 @@ export class StoreWriter implements BlockWriter {
   #waitingBytes = 0
   /** Bytes in written files that await their commit. Bounding them limits what a crash loses of a long fetch. */
   #waitingFileBytes = 0
-  /** Bytes and blocks that were accepted and are not yet durable. */
+  /** Accepted bytes that are still in memory, and accepted blocks and locations that are not committed yet. */
   #underwayBytes = 0
   #underwayBlocks = 0
   readonly #fileWrites = new Set<Promise<void>>()
@@ -157,7 +158,8 @@ export class StoreWriter implements BlockWriter {
     const entry = this.#catalog.entry(key)
     if (!entry || (entry.kind === 'reference' && entry.broken)) return false
     if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
-    // The block has the current generation, or soon will, so no running collection can delete it.
+    // Nothing to record if the block is only being cached, or has or will get the current generation, which protects
+    // it.
     if (this.#isFresh(entry) || this.#waiting.has(name)) return true
     this.#underwayBlocks++
     // The new generation takes effect with the commit. Until then, protect the block explicitly.

@@ -1,6 +1,6 @@
-// The accept round of a ballot. A voter that knows that its vote completes the majority also knows that the value is
-// chosen, and stores it in its replica in the same commit. With up to three voters, a proposer that votes first thus
-// saves the round that would copy the value to the replicas.
+// The second round of a Paxos ballot, in which the voters accept a value. A voter that knows that its vote completes
+// the majority also knows that the value is chosen, and stores it in its replica in the same commit. With up to three
+// voters, a proposer that votes first thus saves the round that would copy the value to the replicas.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
@@ -60,7 +60,10 @@ export class AcceptRounds {
   }
 }
 
-/** True if the voter stored the value in its replica. Rethrows TIMED_OUT, so that it is not waited for twice. */
+/**
+ * True if the voter stored the value in its replica. Rethrows TIMED_OUT, so that the caller does not wait for that
+ * voter again.
+ */
 async function isStored(answering: Promise<Answer>): Promise<boolean> {
   try {
     return (await answering).type === 'chosen'

@@ -1,5 +1,6 @@
-// A strict write as a function from one register value to the next. It remembers its proposals, because another
-// proposer may complete one of them: the write must then succeed without being applied twice.
+// A strict write as a function from a key's agreed value (its *register*) to the next. A `Change` remembers its
+// proposals, because another proposer may complete one of them: the write must then succeed without being applied
+// twice.
 
 import { mismatch } from '../compare-and-set.ts'
 import { RecordsError, shownKey } from '../errors.ts'
@@ -63,8 +64,8 @@ export class Change {
   }
 
   /**
-   * True if the write may return before the replicas have it. That needs three voters: with two, each may answer reads
-   * from its replica alone, and a single voter waits for a second copy.
+   * True if the write may return before the replicas have it. That needs at least three voters: with two, each may
+   * answer reads from its replica alone, and a single voter waits for a second copy.
    */
   returnsChosen(voters: number): boolean {
     return this.#request.mayReturnChosen === true && voters >= 3

@@ -1,5 +1,5 @@
 // This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here
-// only once it is on disk, so a voter that has fenced off an earlier layout still does so after a crash.
+// only once it is on disk, so a voter that refuses requests under an earlier layout still refuses them after a crash.
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
@@ -28,9 +28,9 @@ import {
 const state = row('layout state', {
   store: storeId,
   id: voterId,
-  /** False for a member that was invited into an existing cluster. */
+  /** True for the cluster's first member, and for one upgraded from a potluck without layouts. */
   isFounder: flag,
-  /** Members that had been forgotten when this state was created. */
+  /** The number of members that had been forgotten when this state was created. */
   forgotten: count('number of members'),
   /** Members last seen running a version of potluck without layouts. */
   older: peerList,
@@ -153,7 +153,7 @@ export class LayoutStore {
     this.onChange()
   }
 
-  /** Switches to a chosen layout, unless a higher one is known. */
+  /** Switches to a chosen layout if its stamp (see `stampOf`) is higher than that of the current one. */
   adopt(layout: Layout): Promise<void> {
     return this.#turns.run(async () => {
       if (stampOf(layout) <= this.#stamp) return

@@ -65,7 +65,10 @@ export class LayoutWorker implements Worker {
     return { next: 'later', delayMs: withJitter(backOffMs(++this.#attempts, strictTimes.retry), random) }
   }
 
-  /** Gives the layout a moment to follow a recent membership change, and founds it if there is none. */
+  /**
+   * Gives the layout a moment to follow a recent membership change, and tries to create the first layout if there is
+   * none.
+   */
   async catchUp(signal: AbortSignal | undefined, sinceMs = this.#changedMs): Promise<void> {
     const { layouts, reconfigurer, clock, random } = this.#deps
     const isDue = (): boolean => !this.#isCurrent() && layouts.older().length === 0
@@ -77,7 +80,10 @@ export class LayoutWorker implements Worker {
     }
   }
 
-  /** True if this member can leave without costing strict operations a vote that they could keep. */
+  /**
+   * True if a leaving member need not wait for a layout change: it has no vote, the majority is already lost, or the
+   * change is blocked and strict operations are unused.
+   */
   isReleased(): boolean {
     const { layouts, membership, reconfigurer, registers } = this.#deps
     const { current, id } = layouts
@@ -161,7 +167,10 @@ export class LayoutWorker implements Worker {
     return viewOfVoters(layout.voters).epoch === electorateOf(membership.view()).epoch && this.#isOwnEntryCurrent()
   }
 
-  /** True if the layout matches this member's vote, store ID and `copies`. Others cannot see the last two change. */
+  /**
+   * True if the layout matches this member's vote, voter ID and `copies`. The member list does not show the last two,
+   * so only this member notices when they change.
+   */
   #isOwnEntryCurrent(): boolean {
     const { layouts, membership, rings } = this.#deps
     const find = (voters: Voters | null | undefined): Voter | undefined =>

@@ -1,6 +1,6 @@
 // A layout says who votes on strict operations. Unlike the ring, which follows the gossiped member list, layouts are
-// numbered and agreed: a majority of the voters of layout n chooses layout n + 1. Pure. test/content/records/layout.pml
-// models the protocol.
+// numbered and agreed: a majority of the voters of layout n chooses layout n + 1. A *register* is a voter's consensus
+// state for one key. Pure. test/content/records/layout.pml models the protocol.
 import { Lru } from '../../../base/lru.ts'
 import { limits, partitionCount } from '../../../core/limits.ts'
 import type { View } from '../../../core/member.ts'
@@ -65,7 +65,10 @@ export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly
 
 const digits = (value: number, length: number): string => value.toString(36).padStart(length, '0')
 
-/** Creates a lineage ID. It sorts above its ancestor's; given equal numbers of recoveries, the older sorts higher. */
+/**
+ * Creates a lineage ID. It sorts above its ancestor's; given equal numbers of recoveries, the lineage created earlier
+ * sorts higher.
+ */
 export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
   const recoveries = ancestor ? Number.parseInt(ancestor.lineage.slice(0, 3), 36) + 1 : 0
   return digits(recoveries, 3) + digits(36 ** 9 - 1 - Math.max(0, Math.round(nowMs)), 9) + unique

@@ -1,6 +1,6 @@
 // The entry point for strict operations: selects the protocol, copies chosen values to the replicas, and handles the
-// lack of a majority. A write is acknowledged only when a quorum of replicas has it, so plain reads and recovery both
-// find it; salvage.ts covers the exception.
+// lack of a majority. A write is normally acknowledged when a quorum of replicas has it, so plain (non-strict) reads
+// and recovery both find it. A write with `mayReturnChosen` can return earlier; see salvage.ts.
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
@@ -120,8 +120,8 @@ export class StrictOperations {
       abortable(this.#deps.reconfigurer.setPolicy(prefix, isStrict, signal), signal),
       signal,
     )
-    // The unreached members may still accept plain writes. A key that was read strictly under the policy is immune to
-    // them.
+    // The unreached members may still accept plain writes. A key that was read strictly under the policy ignores those
+    // writes, so read every existing key now.
     try {
       for (let after = isStrict && unreached.length > 0 ? '' : undefined; after !== undefined; )
         after = (await this.list(prefix, { after, signal })).next
@@ -152,8 +152,8 @@ export class StrictOperations {
   }
 
   /**
-   * The members without layouts, which force the older protocol on a key unless it has a strict policy. Rejects an
-   * impossible level before anything is written.
+   * The members whose potluck does not support layouts. They force the older protocol on a key unless it has a strict
+   * policy. Rejects an impossible level before anything is written.
    */
   async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
     const { layoutWorker, layouts, coordinator } = this.#deps

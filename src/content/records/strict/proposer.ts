@@ -145,7 +145,8 @@ export class Proposer {
     if (isUnanimous && layout.previous) return undefined
     const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
-    // The writer of a commit has just reached a majority, so its ballot need not be recent.
+    // With `isFinal` (a write to a bucket), the caller has just reached a majority, so an older prepared ballot will
+    // do.
     const prepared = this.#takePrepared(layout, key, isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs)
     if (!prepared) operation.round = Math.max(operation.round, registers.promisedRound(layout, key)) + 2
     const ballot: Ballot = prepared?.ballot ?? [layout.number, operation.round, `${this.#id}${this.#proposals++}`]

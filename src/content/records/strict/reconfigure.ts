@@ -61,7 +61,7 @@ export class Reconfigurer {
   readonly #deps: ReconfigureDeps
   #round = 0
   #running: Promise<void> | undefined
-  /** As of the last attempt. */
+  /** What blocked the last attempt to change the layout, if anything. */
   obstacle: Obstacle | undefined
 
   constructor(deps: ReconfigureDeps) {
@@ -200,8 +200,9 @@ export class Reconfigurer {
   /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
   async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
     const { layouts, membership, random } = this.#deps
-    // Member lists can differ before the first layout, so founding is unanimous: any two lists that overlap then agree.
-    // The cluster's first machine is on every list, and so need not wait for members without a vote.
+    // Member lists can differ before the first layout, so founding is unanimous: members whose lists overlap then
+    // cannot choose different layouts. The cluster's first machine is on every list, and so need not wait for members
+    // without a vote.
     const view = membership.view()
     const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
     const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]
@@ -217,7 +218,8 @@ export class Reconfigurer {
   }
 
   /**
-   * Sends the layout to all members, and returns those that did not confirm it. They learn it with their next request.
+   * Sends the layout to all live members, and returns the members that did not confirm it. They learn it with their
+   * next request.
    */
   async #announce(): Promise<PeerId[]> {
     const { layouts, membership } = this.#deps

@@ -1,5 +1,6 @@
 // A voter's side of strict operations: one CASPaxos register per key, whose value is the key's whole set of siblings.
-// Registers are stored apart from the replica, which only ever receives chosen values.
+// Registers are stored apart from the replica, which receives a register's value only once it is chosen, or in a
+// recovery (salvage.ts).
 import { TurnsByKey } from '../../../base/turns.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -74,8 +75,8 @@ export class Registers {
   }
 
   /**
-   * True if this replica has every acknowledged write of a key. That holds for each of two voters, since a write needs
-   * both, once the replica has caught up with what was chosen before they became the voters.
+   * True if this replica has every acknowledged strict write of a key. That is known only with exactly two voters,
+   * since a write then needs both, once the replica has caught up with what was chosen before they became the voters.
    */
   hasAllAcknowledged(key: string): boolean {
     const { layouts, replica, verifier } = this.#deps

@@ -1,7 +1,7 @@
-// Carries the survivors' votes into the replicas before a recovery starts a new lineage (chain of layouts). A write
-// with `mayReturnChosen` is acknowledged while it exists only as votes. A single vote cannot show whether it won, so
-// the writers of such keys erase a losing one from the voters before they report a failed condition
-// (`Votes.eraseOutvoted`).
+// Copies the values that the surviving voters have accepted (their *votes*) into the replicas before a recovery starts
+// a new lineage (chain of layouts). A write with `mayReturnChosen` is acknowledged while it exists only as votes. A
+// single vote cannot show whether it won, so callers that use `mayReturnChosen` erase a losing vote from the voters
+// before they report a failed condition (`Votes.eraseOutvoted`).
 import { eachOf } from '../../../base/parallel.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'

@@ -1,6 +1,6 @@
-// Moves the registers of strict operations when the layout changes. A new owner copies those of its partitions from
-// enough previous owners to overlap every majority of them. The previous owners answer only after adopting the new
-// layout, so no value can be chosen under the old one afterwards.
+// Moves the registers (each key's consensus state for strict operations) when the layout changes. A new owner copies
+// the registers of its partitions from enough previous owners to overlap every majority of them. The previous owners
+// answer only after adopting the new layout, so no value can be chosen under the old one afterwards.
 import { sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import type { PeerId } from '../../../core/peer.ts'

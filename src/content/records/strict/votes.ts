@@ -1,4 +1,5 @@
-// Implements `Votes`, which documents the methods: what commits, `wait` and the status need to know about the voters.
+// Implements `Votes`, which documents the methods: what writes to buckets, the `wait` operation and status reports need
+// to know about the voters.
 
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { Membership } from '../../../core/ports.ts'

@@ -21,7 +21,7 @@ export function hasNonVoters(view: View): boolean {
   return electorateOf(view) !== view
 }
 
-/** True for a member without a vote that is away. Every key has another owner then. */
+/** True for an offline sleeper that has no vote. Each of its keys also has an owner that is always on. */
 export function isAsleep(membership: Pick<Membership, 'member' | 'view'>, peer: PeerId): boolean {
   const view = membership.view()
   return hasNonVoters(view) && sleepersOf(view).has(peer) && membership.member(peer)?.liveness === 'dead'

@@ -1,4 +1,4 @@
-// Adds a disk, or finds a known one at another path. The marker file on the disk is written first and the home's
+// Adds a disk, or finds a known one at another path. The marker file on the disk is written first and the store's
 // registry of disks second, so a crash leaves at most a marked directory that is not used, and adding it again
 // completes the work.
 import { sep } from 'node:path'
@@ -19,7 +19,10 @@ interface AddingDeps {
   random: Random
 }
 
-/** `new`: it has no blocks. `known`: it was added already. `former`: it was removed, and may still have files. */
+/**
+ * The disk's history. `new`: not used as an added disk. `known`: already in the registry. `former`: removed earlier,
+ * and may still have files.
+ */
 export type Arrival = 'new' | 'known' | 'former'
 
 /** `sizeBytes` 0 removes the limit of a known disk, and undefined keeps it. Throws DISK_REFUSED. */
@@ -49,7 +52,7 @@ export async function addDisk(
   return { disk, arrival }
 }
 
-/** Measures what each disk that is present can hold. */
+/** Returns the registry with `offeredBytes` recomputed for each disk whose state is `ok`. */
 export function withOffers(disks: Disks, registry: Registry): Registry {
   const present = registry.disks.map(({ tag }) => disks.byTag(tag)!).filter(({ state }) => state === 'ok')
   const shares = disks.shares(present, registry.disks)
@@ -65,7 +68,7 @@ export function withOffers(disks: Disks, registry: Registry): Registry {
 async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPlace; arrival: Arrival }> {
   const { disks, host, random } = deps
   const added = disks.all().filter((disk) => disk !== disks.home)
-  // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new one.
+  // A known disk whose marker was deleted or damaged is recognized by its directory, and gets a new marker.
   const has = await Promise.all(added.map(({ place }) => host.hasDirectory({ ...place, path }))).catch(cannotUse(path))
   const unmarked = added[has.indexOf(true)]
   const marker = await host.marker(path).catch(unmarked ? () => undefined : cannotUse(path))

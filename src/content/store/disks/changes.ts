@@ -51,7 +51,7 @@ export class DiskChanges {
     this.#deps = deps
   }
 
-  /** Also changes the limit or the path of a known disk, and cancels its removal. Throws DISK_REFUSED. */
+  /** Adds a disk. For a known disk, updates its size limit or path, and cancels its removal. Throws DISK_REFUSED. */
   async add(path: string, sizeBytes?: number): Promise<{ path: string; arrival: Arrival }> {
     const { disk, arrival } = await this.#inTurn(() => addDisk(this.#deps, path, sizeBytes))
     if (arrival === 'former') await this.adoptFiles(disk)
@@ -129,7 +129,7 @@ export class DiskChanges {
     return disk
   }
 
-  /** True if the disk keeps its blocks despite its removal: it is the home, and no other disk is left. */
+  /** True if the disk keeps its blocks despite its removal: it is the home directory, and no other disk is left. */
   #isStaying(disk: StoreDisk): boolean {
     return this.#deps.disks.assigned(disk.place.tag).includes(disk)
   }

@@ -1,5 +1,6 @@
 // One disk for block files, and its health. A check reads the disk's marker file and free space, which the system has
-// cached, so it wakes no sleeping disk. A test write is made only after an error, or while the disk is not `ok`.
+// cached, so it wakes no sleeping disk. A test write is made only when the disk is first checked, added or moved, after
+// an error, or while it is not `ok`.
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { BlockFiles } from '../block-files.ts'
@@ -21,7 +22,7 @@ const silent: Health = { state: 'failed', why: 'it does not answer' }
 export interface DiskDeps {
   host: DiskHost
   clock: Clock
-  /** The ID of this home in markers. */
+  /** The ID by which the disks' marker files refer to this store. */
   store: () => string
   onState: (disk: StoreDisk, before: DiskState | undefined) => void
 }
@@ -30,7 +31,7 @@ export class StoreDisk {
   readonly #deps: DiskDeps
   place: DiskPlace
   files: BlockFiles
-  /** Undefined until the first check. */
+  /** The last known state; undefined until the first check. */
   #health: Health | undefined
   /** The last measurement of the disk's space, less the bytes written since. */
   volume: Volume = { freeBytes: 0, totalBytes: 0, device: '' }
@@ -135,7 +136,7 @@ export class StoreDisk {
     if (this.#readErrors >= storeLimits.readErrorsMax) this.#set(this.#giveUp(error))
   }
 
-  /** The home always counts as working. If it disappears, home-watch.ts stops the peer. */
+  /** The home directory always counts as working. If it disappears, home-watch.ts stops the peer. */
   async #readHome(): Promise<Health> {
     this.volume = await this.#deps.host.volume(this.place.path).catch(() => this.volume)
     return { state: 'ok' }

@@ -1,5 +1,6 @@
 // The disks of a store, with their states and free space. The catalog keeps the entries of a missing or failed disk but
-// hides them. Its copies therefore stop counting at once, however many there are, and count again when it returns.
+// hides them. The disk's blocks therefore stop counting as stored at once, however many there are, and count again when
+// the disk returns.
 import * as diskAdvice from '../../../advice/disks.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -22,10 +23,12 @@ export interface DiskStatus {
   state: DiskState
   why?: string | undefined
   isHome: boolean
-  /** False for the home once another disk is added, unless it is added too. */
+  /**
+   * Whether the disk is meant to receive new blocks. Once there are added disks, the home directory must be added too.
+   */
   isInUse: boolean
   isRemoving: boolean
-  /** The limit that the user has set. */
+  /** The size limit that the user has set. */
   sizeBytes?: number | undefined
   usedBytes: number
   /** Free and total space within `sizeBytes`. Both are 0 for a disk that cannot be read. */
@@ -44,7 +47,7 @@ export interface DisksDeps {
 
 export class Disks {
   readonly home: StoreDisk
-  /** Called when blocks stop counting, and when they count again. */
+  /** Notified when a disk's blocks become unreadable, and when they are readable again (`isBack`). */
   readonly outages: Listeners<{ isBack: boolean }>
   /** Called when the registry or the state of a disk has changed. */
   readonly changes: Listeners<void>
@@ -98,7 +101,7 @@ export class Disks {
     return this.areUsed ? this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0) : undefined
   }
 
-  /** All disks, beginning with the home. */
+  /** All disks, beginning with the home directory. */
   all(): StoreDisk[] {
     return [...this.#byTag.values()]
   }
@@ -122,7 +125,7 @@ export class Disks {
   }
 
   /**
-   * The disks meant for new blocks, whether or not they work. The home takes over when the last one is being removed.
+   * The disks meant for new blocks, whether or not they work. That is the home directory if no added disk remains.
    */
   assigned(removing: string | undefined = this.#registry.removing): StoreDisk[] {
     const staying = this.all().filter((disk) => this.recordOf(disk) && disk.place.tag !== removing)
@@ -155,7 +158,7 @@ export class Disks {
     return this.lastStatuses()
   }
 
-  /** The statuses as of the last check, which a running peer with disks makes every few seconds. */
+  /** The statuses as of the last check, which a peer with added disks makes every few seconds unless it is idle. */
   lastStatuses(): DiskStatus[] {
     const assigned = this.assigned()
     return this.all().map((disk) => {
@@ -200,7 +203,7 @@ export class Disks {
     return this.change((registry) => ({ ...registry, disks: registry.disks.map(moved) }))
   }
 
-  /** The disk for a file of this size, which counts against its room until it is settled. Throws STORE_FULL. */
+  /** Chooses a disk for a file, and adds the file's size to the disk's `pendingBytes`. Throws STORE_FULL. */
   async claim(sizeBytes: number, except: ReadonlySet<StoreDisk>): Promise<StoreDisk> {
     if (this.#deps.clock.monotonicMs() - this.#checkedAtMs > times.spaceKnownMs) await this.check()
     const disk = this.#choose(sizeBytes, except) ?? (await this.check().then(() => this.#choose(sizeBytes, except)))
@@ -260,7 +263,7 @@ export class Disks {
     const records = registry.disks.filter(({ tag }) => tag !== homeTag)
     const create = ({ id, tag, path }: DiskPlace): StoreDisk => new StoreDisk(this.#diskDeps, { id, tag, path })
     for (const record of records) if (!this.#byTag.has(record.tag)) this.#byTag.set(record.tag, create(record))
-    // Before the registry applies, so that no write finds a disk whose state is unknown.
+    // Check the disks before the registry applies, so that no write finds a disk whose state is unknown.
     await Promise.all([
       this.home.check(),
       ...records.map(({ tag, path }) => {

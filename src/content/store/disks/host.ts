@@ -6,24 +6,24 @@ import type { DiskSpace } from '../disk-space.ts'
 /** Where the files of a disk are. */
 export interface DiskPlace {
   id: string
-  /** The first character of the IDs of its files; empty for the home. */
+  /** The first character of the IDs of its files; empty for the home directory. */
   tag: string
   /** The path with symbolic links resolved. */
   path: string
 }
 
 export interface DiskRecord extends DiskPlace {
-  /** The limit that the user has set. */
+  /** The size limit that the user has set. */
   sizeBytes?: number | undefined
   /**
-   * The disk's capacity when the disks were last changed. It does not follow the free space, since the ring depends on
-   * it.
+   * The disk's capacity when the disks were last changed. The ring depends on this value, so it does not follow later
+   * changes in free space.
    */
   offeredBytes: number
 }
 
 export interface Registry {
-  /** Names this home in markers. */
+  /** The ID by which the disks' marker files refer to this store. */
   store: string
   disks: DiskRecord[]
   /** The tag of the disk whose blocks are being moved away. */
@@ -33,19 +33,19 @@ export interface Registry {
 export interface Marker {
   disk: string
   store: string
-  /** The path of the home that last used the disk. A copy of a home has the same `store`. */
+  /** The home directory that last used the disk. This tells copies of a home directory apart, which share `store`. */
   home: string
 }
 
 export interface Volume extends DiskSpace {
-  /** Equal for paths on one file system. */
+  /** Identifies the file system. */
   device: string
 }
 
 export interface DiskHost {
   /** The home directory, with symbolic links resolved. */
   readonly home: string
-  /** Undefined if there is no directory at the path. */
+  /** Resolves symbolic links. Undefined if there is no directory at the path. */
   realPath(path: string): Promise<string | undefined>
   volume(path: string): Promise<Volume>
   /**
@@ -60,7 +60,7 @@ export interface DiskHost {
   /** Deletes the marker and the directory for blocks. */
   erase(place: DiskPlace): Promise<void>
   files(place: DiskPlace): BlockFiles
-  /** True if there is another home at the path that uses this disk. */
+  /** True if `home` is another peer's home directory and lists the disk with this ID. */
   isUsedBy(home: string, disk: string): Promise<boolean>
   /** Keeps a copy of the registry outside the catalog. */
   saveCopy(registry: Registry): Promise<void>

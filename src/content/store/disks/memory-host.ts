@@ -1,5 +1,6 @@
-// Added disks of a machine in memory. Their files are among those of its MemoryDisk, under IDs with their tags. A simulation creates
-// a volume, adds its path like any disk, and changes its `fault`.
+// Simulates a machine's added disks. Their files are stored in the machine's `MemoryDisk`, and each file's ID begins
+// with its disk's tag (file-ids.ts). A simulation creates a volume, adds its path like any disk, and changes its
+// `fault`.
 import type { BlockFiles, FileName } from '../block-files.ts'
 import { tagOf } from '../file-ids.ts'
 import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
@@ -56,7 +57,9 @@ export class MemoryDiskHost implements DiskHost {
     this.#at(path, { writes: true })
   }
 
-  /** Marks a volume as a disk. If it had another tag before, its files are deleted. */
+  /**
+   * Marks a volume as a disk. Deletes its files if it had another tag, and the files of any other volume with this tag.
+   */
   async mark({ path, tag }: DiskPlace, marker: Marker): Promise<void> {
     const volume = this.#at(path, { writes: true })
     for (const other of this.#disk.volumes.values())

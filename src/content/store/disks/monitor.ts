@@ -1,5 +1,6 @@
-// Looks after the added disks of a running peer: notices within seconds that one has gone or returned, and continues
-// an interrupted removal. Without disks it sleeps.
+// Checks the added disks of a running peer every few seconds to notice that one has gone or returned, and continues an
+// interrupted removal. An idle peer checks less often, or not at all if every disk works. Without added disks the
+// worker sleeps.
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { storeTimes } from '../limits.ts'
 import type { Store } from '../open.ts'
@@ -12,7 +13,8 @@ export class DiskMonitor implements Worker, Disposable {
   #isBack = false
 
   /**
-   * `onBack` is called when a disk returns. It should request a collection, which handles the disk's unlisted files.
+   * `onBack` is called when a disk returns. It should request a garbage collection, which adopts or deletes the disk's
+   * files that the catalog does not list.
    */
   constructor(store: Pick<Store, 'disks' | 'diskChanges'>, onBack: () => void) {
     this.#store = store

@@ -1,9 +1,11 @@
 // Small blocks on added disks. A file for each would cost a sync each, and a database on the disk would end the process when the disk
-// fails under its memory map. So the small blocks of one commit are written together, as a pack: a sequence of multihash and bytes,
-// each preceded by its length as a varint. A pack never changes; tidy-clones.ts rewrites one that a block has left.
+// fails under its memory map. So the small blocks of one commit are written together, in packs. A pack is a sequence of
+// multihash and bytes, each preceded by its length as a varint. A pack never changes; tidy-clones.ts moves its
+// remaining blocks to a new pack when one of them is deleted.
 //
-// Nodes, the blocks that link to others, stay in the catalog. File lists then survive the loss of any added disk, folders open
-// without it, and garbage collection can tell what is needed.
+// Nodes, the blocks that link to others, stay in the catalog unless they exceed `storeLimits.nodeBytesMax`. File lists
+// then survive the loss of an added disk, folders open without that disk, and garbage collection can tell what is
+// needed.
 import { CID } from 'multiformats/cid'
 import { readVarint, varintBytes } from '../../../base/frames.ts'
 import { Block, codecs } from '../../../core/block.ts'
@@ -19,7 +21,7 @@ export interface Packable {
 /** The first byte of a dag-pb block that has links. */
 const linksField = 0x12
 
-/** True for a block that stays in the catalog of a home with disks. */
+/** True for a block that stays in the catalog even if the store has added disks. */
 export function staysInCatalog({ cid: { code }, bytes }: Block): boolean {
   if (bytes.byteLength === 0) return true
   if (code === codecs.raw || bytes.byteLength > storeLimits.nodeBytesMax) return false

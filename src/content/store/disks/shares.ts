@@ -5,7 +5,7 @@ import type { Volume } from './host.ts'
 export interface Usage {
   volume: Volume
   usedBytes: number
-  /** The limit that the user has set. */
+  /** The size limit that the user has set. */
   sizeBytes: number | undefined
 }
 
@@ -39,9 +39,9 @@ export function totalOf(shares: readonly Required<DiskSpace>[]): Required<DiskSp
 }
 
 /**
- * Weighted round-robin: each disk gets bytes in proportion to its spare space. Reserves are used only when no disk has
- * other room. Gives the index of the disk, and how many bytes each disk is behind its share afterwards (`owed`);
- * undefined if the file fits nowhere.
+ * Weighted round-robin: each disk gets bytes in proportion to its free space beyond the reserve (disk-space.ts).
+ * Reserves are used only when no disk has other room. Gives the index of the disk, and how many bytes each disk is
+ * behind its share afterwards (`owed`); undefined if the file fits nowhere.
  */
 export function chooseDisk(
   shares: readonly DiskSpace[],

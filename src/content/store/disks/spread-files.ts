@@ -35,7 +35,7 @@ export class SpreadFiles implements BlockFiles {
 
   /**
    * Writes small blocks as packs, and enters each block in `places`, so that the caller knows the files even after a
-   * failure. Blocks assigned to the home are left out, because the caller stores them in the catalog.
+   * failure. Blocks assigned to the home directory are left out, because the caller stores them in the catalog.
    */
   async pack<T extends Packable>(blocks: readonly T[], places: Map<T, Packed>): Promise<void> {
     if (!this.isSpread) return
@@ -195,7 +195,7 @@ export class SpreadFiles implements BlockFiles {
   }
 }
 
-/** Tries twice, since the disk may have been away between a read and the check that follows it. */
+/** Retries a failed read once, since the disk may have been missing for the read and back for the check after it. */
 async function readFrom<T>(
   disk: StoreDisk | undefined,
   read: (files: BlockFiles) => Promise<T | undefined>,

@@ -77,7 +77,7 @@ export class SystemDiskHost implements DiskHost {
   async isUsedBy(home: string, disk: string): Promise<boolean> {
     const theirs = (await readJson(join(home, copyName)).catch(() => undefined)) as Partial<Registry> | undefined
     if (!theirs?.disks?.some(({ id }) => id === disk)) return false
-    // A bind mount shows one home at two paths.
+    // A bind mount shows one home directory at two paths.
     const [one, other] = await Promise.all([stat(home, { bigint: true }), stat(this.home, { bigint: true })])
     return one.dev !== other.dev || one.ino !== other.ino
   }
