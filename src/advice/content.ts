@@ -2,7 +2,7 @@
 
 export const pipeIntoAdd = "to add its output, pipe it into 'potluck add -'"
 
-export const listNames = "'potluck name ls' shows all"
+export const listNames = "'potluck name ls' shows all names"
 
 export const addBeforeCollecting = "add or fetch them again before you run 'potluck gc'"
 

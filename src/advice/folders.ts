@@ -1,7 +1,7 @@
 // Advice about folders as a whole: finding and opening them, access to them, and folders that share a name.
 import { shellWord } from '../base/shell-word.ts'
 
-export const grantFirst = "run 'potluck folder grant' for another one first"
+export const grantFirst = "run 'potluck folder grant' for another machine first"
 
 export const seeStatus = "'potluck folder status' says why"
 
@@ -10,7 +10,7 @@ export const findUnknown =
 
 export const seeList = "see 'potluck folder ls'"
 
-export const listOrOpen = "'potluck folder ls' shows all, and 'potluck folder open' opens one"
+export const listOrOpen = "'potluck folder ls' shows all folders, and 'potluck folder open' opens one"
 
 export function closeNamesake(id: string): string {
   return `Use the other folder on a machine that has it open, or run 'potluck folder close ${id}' first`

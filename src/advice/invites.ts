@@ -6,14 +6,14 @@ export function inviteFor(role: string | undefined): string {
 }
 
 export function readmitOther(role: string | undefined): string {
-  return `run '${inviteFor(role)}' here, and 'potluck join LINE' on that machine`
+  return `run '${inviteFor(role)}' here, and 'potluck join INVITE' on that machine`
 }
 
 export function readmitSelf(role: string | undefined): string {
-  return `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join LINE' here`
+  return `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join INVITE' here`
 }
 
-export const rejoin = "to rejoin as a new member, run 'potluck join LINE' with a new invite"
+export const rejoin = "to rejoin as a new member, run 'potluck join INVITE' with a new invite"
 
 export const renewHub = "give the hub a new invite from 'potluck invite --hub'"
 

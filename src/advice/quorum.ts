@@ -10,7 +10,8 @@ const recoverCommand = 'potluck recover --accept-loss'
 export type PresenceCause = 'unset' | 'allSleep' | 'restSleep'
 
 const presenceHints: Record<PresenceCause, string> = {
-  unset: "Writes do not wait for a machine on which 'potluck config presence sometimes' was run",
+  unset:
+    "Writes do not wait for a machine on which 'potluck config presence sometimes' was run, if another is always on",
   allSleep:
     "Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on",
   restSleep: "To let one machine take over alone, first run 'potluck config presence always' on it",
@@ -36,7 +37,7 @@ export function startAbsent({ count, names, presence }: Absence): string {
 
 /** The advice when a majority is lost for good. `allSleep`: all members that offer space are often off. */
 export function recover({ allSleep }: { allSleep: boolean }): string {
-  const first = allSleep ? "start all machines, or run 'potluck config presence always' on one; then " : ''
+  const first = allSleep ? "start all machines, or run 'potluck config presence always' on one of them; then " : ''
   return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
 }
 

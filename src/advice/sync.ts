@@ -18,7 +18,8 @@ export const revertThere = "'potluck folder revert' there undoes that"
 export const relocateOrRestore =
   "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore' brings it back"
 
-export const untilHolderDecides = "until 'potluck folder accept' or 'revert' is run on the machine that holds it"
+export const untilHolderDecides =
+  "until 'potluck folder accept' or 'revert' is run on the machine where the file is held"
 
 export const untilYouDecide = "until you run 'potluck folder accept' or 'revert'"
 

@@ -44,7 +44,11 @@ export class ByteReader {
     let at = 0
     while (at < length) {
       if (this.#buffered === 0 && !(await this.#fill(1, options)))
-        throw new BaseError('TRUNCATED', `the stream ended ${length - at} bytes early`, { retryable: true })
+        throw new BaseError(
+          'TRUNCATED',
+          `the stream ended ${length - at} ${length - at === 1 ? 'byte' : 'bytes'} early`,
+          { retryable: true },
+        )
       at += this.#take(target, at)
     }
     return target

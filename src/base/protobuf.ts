@@ -66,5 +66,5 @@ function wireVarint(message: Uint8Array, at: number): { value: number; next: num
 }
 
 function broken(): BaseError {
-  return new BaseError('PROTOBUF_INVALID', 'the message is not protobuf')
+  return new BaseError('PROTOBUF_INVALID', 'the message is not valid protobuf')
 }

@@ -11,6 +11,7 @@ import type { Log } from '../../base/log.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
 import type { BatchedPuts } from './batched-puts.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
@@ -110,7 +111,7 @@ export class QuorumCoordinator {
       if (isEnough && !isPlainWrite && !isConclusive(plan.groups[0]!, call.answers))
         await this.#search(key, plan, asked, outcome)
       this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
-        this.#deps.log.debug(`'${key}' is not the same at all owners: ${sentenceOf(error)}`),
+        this.#deps.log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),
       )
       return outcome
     })
@@ -261,7 +262,7 @@ export class QuorumCoordinator {
       } catch (error) {
         const code = codeOf(error)
         if (peer === membership.self || code === 'RING_CHANGED' || code === 'TOO_MANY_SIBLINGS') throw error
-        log.debug(`${peer} did not issue '${write.key}': ${sentenceOf(error)}`)
+        log.debug(`${peer} did not accept the write of record '${write.key}': ${sentenceOf(error)}`)
       }
     }
     throw this.#unavailable(plan, undefined, asked, 'write')
@@ -354,7 +355,9 @@ export class QuorumCoordinator {
     if (missing.length === 0 || isKnown) return
     await this.#deps.replica
       .merge(key, set, missing)
-      .catch((error) => this.#deps.log.debug(`no hint was kept for '${key}': ${sentenceOf(error)}`))
+      .catch((error) =>
+        this.#deps.log.debug(`could not store a hint for the owners that missed record '${key}': ${sentenceOf(error)}`),
+      )
   }
 
   async #retryOnRingChange<T>(work: () => Promise<T>): Promise<T> {
@@ -386,7 +389,7 @@ export class QuorumCoordinator {
     const trace = what === 'write' && answered > 0 && stored === 'some'
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this ${what} needs ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${members} members); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
+      `this ${what} needs ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${counted(members, 'member')}); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
       { retryable: true },
     )
   }

@@ -101,8 +101,8 @@ export class CatchUpWorker extends WakeableWorker {
 
   status(): string {
     return this.#deps.coverage.isCurrent
-      ? 'has received all its partitions'
-      : 'waiting for partitions from other members'
+      ? 'has received all the records that this peer owns'
+      : 'waiting to compare records with other members'
   }
 
   /** True if no live member is left to compare records with, or this peer is leaving. Dead members are ignored. */
@@ -144,7 +144,7 @@ export class CatchUpWorker extends WakeableWorker {
         await antiEntropy.compareWith(peer, signal)
         compared.add(peer)
       } catch (error) {
-        log.debug(`could not catch up with ${peer}: ${sentenceOf(error)}`)
+        log.debug(`could not compare records with ${peer}: ${sentenceOf(error)}`)
       }
       if (signal.aborted || ring !== this.#ring) return { next: 'now' }
     }

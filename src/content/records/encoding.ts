@@ -150,7 +150,8 @@ export function decodeSet(key: string, bytes: Uint8Array): SiblingSet {
 function requireConsistent(key: string | undefined, { seen, siblings }: SiblingSet): void {
   for (const { dots, write } of siblings) {
     if (write.key !== key) throw invalid('a write for a different key')
-    if (!dots.every((dot) => covers(seen, dot))) throw invalid('a record that has not seen its own dots')
+    if (!dots.every((dot) => covers(seen, dot)))
+      throw invalid('a record whose version vector does not include its own writes')
   }
 }
 

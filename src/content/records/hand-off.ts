@@ -107,7 +107,9 @@ export class HandOffWorker extends WakeableWorker {
       try {
         if (expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) done.add(peer)
       } catch (error) {
-        this.#deps.log.debug(`${peer} did not say whether it has handed over: ${sentenceOf(error)}`)
+        this.#deps.log.debug(
+          `${peer} did not say whether it has handed its records over to their new owners: ${sentenceOf(error)}`,
+        )
       }
     }
     return done

@@ -41,7 +41,7 @@ export class HintDelivery extends WakeableWorker {
     const { hints } = this.#deps.replica
     if (hints.size === 0) return 'no missed records to deliver'
     const doing = this.#delivering ? `delivering to ${this.#delivering}` : 'waiting for them to come back'
-    return `${counted(hints.size, 'record was', 'records were')} missed by ${counted(hints.owners().length, 'member')}; ${doing}`
+    return `${counted(hints.size, 'record update was', 'record updates were')} missed by ${counted(hints.owners().length, 'member')}; ${doing}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

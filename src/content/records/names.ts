@@ -161,7 +161,7 @@ function keyOf(name: string): string {
         : controlCharacters.test(name) || !name.isWellFormed()
           ? 'it has control characters'
           : parts.some((part) => part === '.' || part === '..')
-            ? "it has '.' or '..' in it"
+            ? "it has '.' or '..' as a path segment"
             : parts.includes('')
               ? "it begins or ends with '/', or has two in a row"
               : undefined
@@ -222,7 +222,11 @@ function timeOf(atMs: number): string {
 export function parseLevel(text: string): Level {
   if (text === 'one' || text === 'quorum' || text === 'all') return text
   const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
-  if (count < 1) throw new RecordsError('LEVEL_INVALID', `'${text}' is not one, quorum, all or a number of peers`)
+  if (count < 1)
+    throw new RecordsError(
+      'LEVEL_INVALID',
+      `'${text}' is not a consistency level; use 'one', 'quorum', 'all' or a number of peers`,
+    )
   return count
 }
 

@@ -99,9 +99,9 @@ export function tooFewOwners(level: Level, owners: number): RecordsError {
       `no member offers any space, so nothing can be stored: ${memberAdvice.offerSpace}`,
     )
   const members = owners === 1 ? 'one member' : `${owners} members`
-  const choices = owners === 1 ? 'choose one' : `choose one, quorum, all, or a number up to ${owners}`
+  const choices = owners === 1 ? "ask for 'one'" : `ask for 'one', 'quorum', 'all', or a number up to ${owners}`
   return new RecordsError(
     'QUORUM_UNAVAILABLE',
-    `${level} copies were asked for, and each name is kept by ${members} here; ${choices}`,
+    `${level} copies were asked for, but this cluster keeps each name on only ${members}; ${choices}`,
   )
 }

@@ -75,7 +75,11 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const table = new GroupCommitTable(deps.table)
   const rings = await Rings.open({ membership, table, rules }, { copies })
   const dots = await Dots.open({ table, random, rules, clock })
-  opening.defer(() => dots.close().catch((error) => log.warn(`the store was not closed cleanly: ${sentenceOf(error)}`)))
+  opening.defer(() =>
+    dots
+      .close()
+      .catch((error) => log.warn(`could not save the write counter of the records at shutdown: ${sentenceOf(error)}`)),
+  )
   const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
@@ -246,7 +250,7 @@ export class Records implements AsyncDisposable {
     if (value.byteLength > limits.recordValueBytesMax)
       throw new RecordsError(
         'VALUE_TOO_LARGE',
-        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has ${value.byteLength}; add it as content and store its address`,
+        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has ${value.byteLength}; add it as content and store its CID`,
       )
     return await this.#write(key, value, options)
   }

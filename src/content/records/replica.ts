@@ -356,6 +356,6 @@ export function tooManySiblings(key: string, { siblings }: SiblingSet): RecordsE
   if (siblings.length <= limits.recordSiblingsMax && sizeBytes <= recordLimits.siblingsBytesMax) return undefined
   return new RecordsError(
     'TOO_MANY_SIBLINGS',
-    `'${shownKey(key)}' has ${siblings.length - 1} concurrent values already; read them, merge them into one and write that with the version read`,
+    `'${shownKey(key)}' has ${siblings.length - 1} concurrent values already and cannot take another; read them, and write one merged value with the version that the read returned`,
   )
 }

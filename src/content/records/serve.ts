@@ -66,7 +66,7 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
   if (!membership.proven(from))
     throw new RecordsError(
       'NOT_MEMBER',
-      'the contacted peer has not proven that you are a member; join the cluster first',
+      'the contacted peer has no proof that this peer is a member; join the cluster first',
     )
   const { epoch, claims, request, stamp, copies } = requests.decode(bytes)
   layouts.noteRelease(from, stamp === undefined)
@@ -107,7 +107,10 @@ async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId
       break
     case 'fill':
       if (!(await deps.fill(request.stamp)))
-        throw new RecordsError('QUORUM_UNAVAILABLE', 'too few previous owners answered')
+        throw new RecordsError(
+          'QUORUM_UNAVAILABLE',
+          'could not copy the state of strict operations: too few previous owners answered',
+        )
       break
     case 'announce':
       deps.onIssued(request.key)
@@ -116,7 +119,8 @@ async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId
 }
 
 function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
-  if (layouts.policyOf(key)) throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy`)
+  if (layouts.policyOf(key))
+    throw new RecordsError('QUORUM_UNAVAILABLE', `'${key}' has a strict policy, which this write would bypass`)
 }
 
 /**
@@ -190,9 +194,13 @@ export async function act(
 // A wiped store has lost writes that it acknowledged, so it cannot vote until it has compared with all other members.
 function requireComplete({ isIncomplete }: Readiness): void {
   if (!isIncomplete) return
-  throw new RecordsError('QUORUM_UNAVAILABLE', 'this store is new and has not contacted all other members yet', {
-    retryable: true,
-  })
+  throw new RecordsError(
+    'QUORUM_UNAVAILABLE',
+    'this store is new and refuses strict operations until it has compared records with all other owners',
+    {
+      retryable: true,
+    },
+  )
 }
 
 // Throws if this peer is leaving, which may have begun after it was chosen as a stand-in.

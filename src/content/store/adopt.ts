@@ -8,6 +8,7 @@ import * as contentAdvice from '../../advice/content.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { Block, codecs, matches } from '../../core/block.ts'
+import { counted } from '../../core/units.ts'
 import { type BlockFiles, type FileName, isClone, type Place } from './block-files.ts'
 import type { Catalog } from './catalog.ts'
 import { decodePack } from './disks/packs.ts'
@@ -39,7 +40,7 @@ export async function adoptFiles(
   }
   await catalog.change(() => {})
   log.warn(
-    `the catalog was empty: ${adopted} blocks were recovered from their files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
+    `the catalog was empty: ${counted(adopted, 'block was', 'blocks were')} recovered from the block files; pins and small blocks are lost, so ${contentAdvice.addBeforeCollecting}`,
   )
 }
 

@@ -103,7 +103,7 @@ export class Collecting extends WakeableWorker {
     const usage = { ownBytes, garbage, capacity: this.#capacity, isUnderPressure: why !== undefined }
     const waitMs = nextCollectionMs(this.#last, usage, this.#wantedMs) - this.#deps.clock.monotonicMs()
     const otherwise =
-      this.#wantedMs === undefined ? 'much was written since the last collection' : 'content was released'
+      this.#wantedMs === undefined ? 'much data was written since the last collection' : 'content was released'
     if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
     const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)

@@ -90,7 +90,7 @@ function isFull(directory: string): boolean {
 }
 
 export function diskGone(): StoreError {
-  const why = `a disk went missing or failed while blocks were stored on it; ${diskAdvice.seeStates}, and try again`
+  const why = `a disk went missing or failed while blocks were being stored on it; ${diskAdvice.seeStates}, and try again`
   return new StoreError('STORE_FAILED', why, { retryable: true })
 }
 

@@ -215,7 +215,7 @@ class MemoryEnvironment implements Environment {
   }
 
   #change(map: MemoryMap<unknown, never>, text: string, value: unknown): void {
-    if (!this.#changes) throw new Error('the database is changed within transactions only')
+    if (!this.#changes) throw new Error('cannot change the database outside a transaction')
     this.#changes.push({ map, text, value, before: map.set(text, value) })
   }
 

@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
@@ -48,7 +48,9 @@ export class MissingFiles implements Worker {
 
   status(): string {
     if (this.#search) return `some block files are missing; checking all of them`
-    return this.#lost === 0 ? 'no block file was found missing' : `${this.#lost} found missing since the start`
+    return this.#lost === 0
+      ? 'no block file was found missing'
+      : `${counted(this.#lost, 'block')} found missing since the peer started`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -94,7 +96,7 @@ export class MissingFiles implements Worker {
   #report({ blocks, bytes }: { blocks: number; bytes: number }): void {
     const what = blocks === 1 ? 'the file of 1 block is' : `the files of ${blocks} blocks are`
     this.#deps.log.warn(
-      `${what} gone from the folder 'blocks' (${formatSize(bytes)}): data that other machines keep is fetched again; to restore the rest, add the same files again`,
+      `${what} gone from potluck's store (${formatSize(bytes)}): data that other machines keep is fetched again; to restore the rest, add the same files again`,
     )
     this.#deps.onMissing()
   }

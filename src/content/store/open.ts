@@ -248,7 +248,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
 
   writer(lease: Lease): BlockWriter {
     const leased = lease as StoreLease
-    if (!this.#leases.has(leased)) throw new Error('the lease of this writer has ended')
+    if (!this.#leases.has(leased)) throw new Error('cannot create a block writer: its lease has ended')
     const onCloned = () => this.#tidySoon()
     const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
     const writer = new StoreWriter({ ...deps, leased, onCloned })

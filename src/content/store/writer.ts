@@ -179,7 +179,7 @@ export class StoreWriter implements BlockWriter {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#fail(new StoreError('STORE_FAILED', 'this writer has ended'))
+    this.#fail(new StoreError('STORE_FAILED', 'cannot store blocks: this block writer has been closed'))
     await Promise.all(this.#fileWrites)
     // The writer is now marked as failed, so this commit discards the waiting blocks and deletes their files.
     this.#commit()

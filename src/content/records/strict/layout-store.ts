@@ -7,6 +7,7 @@ import { Turns } from '../../../base/turns.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Membership, Table } from '../../../core/ports.ts'
 import { count, flag, message, nullable, row, type TypeOf } from '../../../core/shapes.ts'
+import { counted } from '../../../core/units.ts'
 import { storeId } from '../encoding.ts'
 import { invalid, RecordsError } from '../errors.ts'
 import { type Answer, acceptedLayout, type Request } from '../messages.ts'
@@ -149,7 +150,9 @@ export class LayoutStore {
     else this.#older.delete(peer)
     this.#turns
       .run(() => this.#save({}))
-      .catch((error: unknown) => this.#deps.log.debug(`could not save the release of ${peer}: ${sentenceOf(error)}`))
+      .catch((error: unknown) =>
+        this.#deps.log.debug(`could not save whether ${peer} runs an older potluck: ${sentenceOf(error)}`),
+      )
     this.onChange()
   }
 
@@ -160,7 +163,7 @@ export class LayoutStore {
       for (const { peer } of layout.voters) this.#older.delete(peer)
       await this.#save({ layout, promised: noBallot, accepted: null })
       this.#deps.log.debug(
-        `layout ${layout.number}: ${layout.voters.length} members${layout.previous ? ', moving' : ''}`,
+        `switched to layout ${layout.number} with ${counted(layout.voters.length, 'member')}${layout.previous ? ', in transition from the previous voters' : ''}`,
       )
       this.onChange()
     })

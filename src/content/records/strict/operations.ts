@@ -7,6 +7,7 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { counted } from '../../../core/units.ts'
 import { compareAndSet } from '../compare-and-set.ts'
 import type { Asked, Outcome } from '../coordinator.ts'
 import { RecordsError } from '../errors.ts'
@@ -128,7 +129,7 @@ export class StrictOperations {
     } catch (error) {
       if (!isUnavailable(error)) throw error
       throw unavailable(
-        'the policy is set, but too few members answered to protect all existing names; run the command again when more are back',
+        'the policy is set, but too few members answered to apply it to all existing names; run the command again when more are back',
       )
     }
     return unreached
@@ -144,7 +145,7 @@ export class StrictOperations {
     const { owners, need } = blocking(ownersOf(voters, 0))
     if (missing.length > owners.length - need)
       throw unavailable(
-        `${missing.length} members did not answer; ${absenceAdvice(
+        `${counted(missing.length, 'member')} did not answer; ${absenceAdvice(
           this.#deps,
           missing.map(({ peer }) => peer),
         )}. These names have a strict policy; -r one lists possibly stale values`,
@@ -200,7 +201,7 @@ export class StrictOperations {
     const wanted: Asked = [undefined, 'one', 1].includes(asked.level) ? { ...asked, among: 'voters' } : asked
     const { holders, ...outcome } = await coordinator.replicate(key, value, wanted, early)
     this.#announce(key, outcome.from.owners, holders).catch((error: unknown) =>
-      log.debug(`'${key}' was not announced: ${sentenceOf(error)}`),
+      log.debug(`could not announce the new value of record '${key}': ${sentenceOf(error)}`),
     )
     return outcome
   }

@@ -280,7 +280,7 @@ export class Proposer {
       this.#deps,
       missed.owners.filter((peer) => !answers.has(peer)),
     )
-    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; ${advice}${mayBePlain ? '. It also works without --strict' : ''}`
+    const sentence = `this ${operation.change ? 'write' : 'read'} ${counts}${doubt}; ${advice}${mayBePlain ? '. You can also write without --strict' : ''}`
     throw new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true })
   }
 }

@@ -55,7 +55,7 @@ export class Transfer {
         copied.add(peer)
         if (isFilled()) enough.resolve()
       } catch (error) {
-        log.debug(`could not copy the registers of ${peer}: ${sentenceOf(error)}`)
+        log.debug(`could not copy the state of strict operations from ${peer}: ${sentenceOf(error)}`)
       }
     })
     await Promise.race([all, enough.promise])

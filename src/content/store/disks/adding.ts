@@ -79,7 +79,9 @@ async function prepare(deps: AddingDeps, path: string): Promise<{ place: DiskPla
   if (expected && !known)
     throw refused(`the disk that was added at ${path} is missing; ${diskAdvice.mountOrRemove(path)}`)
   if (known?.isReadable && known.place.path !== path)
-    throw refused(`${path} is the disk ${known.place.path}, or a copy of it; unmount it there first`)
+    throw refused(
+      `${path} is the disk that is already in use at ${known.place.path}, or a copy of it; unmount ${known.place.path} first`,
+    )
   const tag = known?.place.tag ?? diskTags.find((each) => !disks.byTag(each))
   if (tag === undefined) throw refused(`a peer can have at most ${diskTags.length} disks`)
   const place = { id: marker?.disk ?? known?.place.id ?? newId(random), tag, path }
@@ -104,8 +106,10 @@ function requireApart({ disks, host }: AddingDeps, path: string, self: StoreDisk
   if (isInside(path, host.home))
     throw refused(`${path} is inside potluck's home directory; ${diskAdvice.addHome(host.home)}`)
   for (const { place } of disks.all().filter((disk) => disk !== self && disk !== disks.home)) {
-    if (isInside(path, place.path)) throw refused(`${path} is inside the disk ${place.path}`)
-    if (isInside(place.path, path)) throw refused(`${path} contains the disk ${place.path}`)
+    if (isInside(path, place.path))
+      throw refused(`${path} is inside the disk ${place.path}, which is already added; choose another directory`)
+    if (isInside(place.path, path))
+      throw refused(`${path} contains the disk ${place.path}, which is already added; choose another directory`)
   }
 }
 

@@ -232,7 +232,11 @@ export class DiskChanges {
     )
     // If some blocks were unreadable, leave the files so that the user can try to rescue them.
     if (disk === disks.home || lostBytes > 0) return
-    await host.erase(disk.place).catch((error) => log.warn(`files remain in ${disk.place.path}: ${sentenceOf(error)}`))
+    await host
+      .erase(disk.place)
+      .catch((error) =>
+        log.warn(`could not delete potluck's files from the removed disk ${disk.place.path}: ${sentenceOf(error)}`),
+      )
   }
 
   #requireRemoving({ place, isReadable, state }: StoreDisk): void {
