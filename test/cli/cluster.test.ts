@@ -191,7 +191,7 @@ test('a forgotten machine reports that it was forgotten, and rejoins as a new me
   await until('it is told', async () => (await ben().run('name', 'get', 'door')).code === 7)
   for (const args of [['members'], ['leave'], ['name', 'set', 'door', 'red'], ['cat', 'team/handbook']]) {
     const { code, stderr } = await ben().run(...args)
-    assert.deepEqual([code, /was forgotten by .*'potluck join LINE'/.test(stderr)], [7, true], stderr)
+    assert.deepEqual([code, /was forgotten by .*'potluck join INVITE'/.test(stderr)], [7, true], stderr)
   }
   const shutOut = await anna().run('rotate', '--exclude', old)
   assert.equal(shutOut.code, 0, shutOut.stderr)

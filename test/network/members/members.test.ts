@@ -458,7 +458,7 @@ test('a member with a different secret is reported with a remedy until it reconn
     throw Object.assign(new Error('it has another secret'), { code: 'OTHER_NETWORK' })
   }
   const troubleAt = (at: Machine) => at.members.member(b.peer)?.trouble?.mend ?? ''
-  await cluster.until('it is known', () => /invite' here, and 'potluck join LINE' on that/.test(troubleAt(a)))
+  await cluster.until('it is known', () => /invite' here, and 'potluck join INVITE' on that/.test(troubleAt(a)))
   assert.equal(troubleAt(c), '')
   await cluster.clock.until(c.stop())
   await cluster.until('a is alone too', () => /on a machine that is still in the cluster/.test(troubleAt(a)))

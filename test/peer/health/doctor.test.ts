@@ -125,7 +125,7 @@ const cases: [what: string, ills: () => string[], expected: RegExp][] = [
       const forgetting = () => forgotten('ben')
       return troubled({ exclusion: exclusionOf({ components: { members: { standing: 'forgotten', forgetting } } }) })
     },
-    /^members: this peer was forgotten by ben .*no other machine keeps copies.*potluck join LINE/,
+    /^members: this peer was forgotten by ben .*no other machine keeps copies.*potluck join INVITE/,
   ],
   ['no peer runs', () => ills({ online: undefined }), /^running: no peer is running .*potluck start/],
 ]

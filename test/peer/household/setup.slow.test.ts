@@ -165,7 +165,7 @@ test("advice to a forgotten friend names neither an admin's invite nor the frien
   await desk.peer.forget(peerId)
   await cluster.start('stranger', { listen })
   await start()
-  await eventually('it is told', async () => /forgotten.*-friend join LINE/s.test(await status()))
+  await eventually('it is told', async () => /forgotten.*-friend join INVITE/s.test(await status()))
   assert.doesNotMatch(await status(), /'potluck (invite'|join)/)
 })
 
