@@ -1,6 +1,6 @@
 // Compares potluck with similar programs that are installed. In each run they take turns to fetch the same files from a
 // second process on this machine. Only potluck and Kubo verify the hash of every block, and only potluck and Syncthing
-// sync files to disk before they report success.
+// sync files to disk before they report success. Writes of records are compared with etcd.
 
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// A child process of `bench fetch`. On its parent's command it serves files, or fetches them into a new store.
+// A child process of the benchmarks that time a fetch. On its parent's command it serves files, or fetches them into a
+// new store.
 import { sleep, systemClock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -48,7 +49,7 @@ export interface RoleAnswer {
 }
 
 const quiet = { listen: ['/ip4/127.0.0.1/tcp/0'], mdns: false, upnp: false }
-/** With any capacity, the fetcher would be sent a replica of the content before the timed fetch. */
+/** The fetcher offers no space. Otherwise it would be sent a replica of the content before the timed fetch. */
 const givesNothing = { capacity: 0 }
 let rawHost: Host | undefined
 

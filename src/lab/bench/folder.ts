@@ -14,7 +14,7 @@ import { Role } from './role.ts'
 
 /** Two machines that synchronize folders. */
 interface Pair {
-  /** Opens a folder on machine 0, which must come first, or 1. potluck opens the folder named `lean` in lean mode. */
+  /** Opens a folder on machine `at`. Call it for machine 0 first. In potluck, a folder named `lean` is lean. */
   open(at: 0 | 1, name: string, path: string): Promise<void>
   /** True once the machine has scanned the folder and is idle. */
   isReady(at: 0 | 1, name: string): Promise<boolean>
@@ -110,7 +110,10 @@ async function measure(
   report('change', median(delays))
 }
 
-/** Counts the files, except temporary ones and the file that Syncthing 2 keeps in its marker directory. */
+/**
+ * Counts the files below a directory, except hidden and temporary ones and the file that Syncthing 2 keeps in its
+ * marker directory.
+ */
 export async function countOf(folder: string): Promise<number> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
   return entries.filter(

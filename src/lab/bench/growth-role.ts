@@ -1,5 +1,6 @@
-// One peer of `bench growth`, in a process of its own. It performs the operations that its parent asks for and reports its
-// counters. Replies are small whatever the size of the folder, so that they add nothing to the measured bytes.
+// One peer of `bench growth` and similar benchmarks, in a process of its own. It performs the operations that its
+// parent asks for and reports its counters. Replies are small whatever the size of the folder, so that they add nothing
+// to the measured bytes.
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'

@@ -21,7 +21,7 @@ export interface IdleOptions extends BenchOptions {
   periodMs: number
 }
 
-/** Throws REQUEST_INVALID. */
+/** Throws REQUEST_INVALID if the period is not positive, and on systems other than Linux. */
 export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   const { runs, periodMs, signal, say } = options
   if (!platform.hasLinuxCalls)

@@ -1,4 +1,5 @@
-// The potluck command as users run it, for benchmarks that measure whole processes. Its peers listen on loopback only.
+// The potluck command as users run it, for benchmarks that measure whole processes. The `quiet` flags keep a peer on
+// loopback.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -16,7 +17,7 @@ export async function potluck(home: string, ...args: string[]): Promise<string> 
   return (await run(process.execPath, [launcher, '--home', home, '--json', ...args])).stdout
 }
 
-/** Disposing of the process sends SIGTERM and waits for its exit. */
+/** Starts potluck. Disposing of the result sends SIGTERM and waits for the process to exit. */
 export function launch(...args: string[]): AsyncDisposable & { pid: number; stdout: Readable } {
   const child = spawn(process.execPath, [...heapFlags, launcher, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
   const stop = async () => {
@@ -26,9 +27,9 @@ export function launch(...args: string[]): AsyncDisposable & { pid: number; stdo
   return { pid: child.pid!, stdout: child.stdout, [Symbol.asyncDispose]: stop }
 }
 
-/** Linux only. */
+/** The CPU time that a process has used so far. Linux only. */
 export async function cpuMsOf(pid: number): Promise<number> {
-  // The name of the program comes first, in brackets, and may have spaces.
+  // Skip past the program's name, which is in parentheses and may contain spaces.
   const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(') ').at(-1)!.split(' ')
   return (Number(fields[11]) + Number(fields[12])) * msPerTick
 }

@@ -36,7 +36,7 @@ export async function call<T>(home: string, route: string, given: object | Buffe
   return (await response.json()) as T
 }
 
-/** `server` is a home that has the folder already. */
+/** Starts both peers in one cluster. `server` is a home directory that already has the folder. */
 export async function startPair(scope: AsyncDisposableStack, directory: string, server: string): Promise<Pair> {
   const [laptop, webdav] = [join(directory, 'laptop'), `127.0.0.1:${await freePort()}`]
   await startPeer(scope, server)

@@ -1,4 +1,5 @@
-// The scenarios ("rows") of `bench mount`. Each verifies the data that it has read or written.
+// The scenarios ("rows") of `bench mount`. Each verifies the bytes that it reads or writes, or the number of files
+// listed.
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

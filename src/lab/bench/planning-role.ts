@@ -26,7 +26,7 @@ export interface PlanningCommand {
 export interface PlanningAnswer {
   /** The time to choose the holders of every pin after a member is lost, including building the new ring. */
   planSeconds: number
-  /** The number of pins that get a new holder. */
+  /** The number of new copies that are planned after the loss. */
   moves: number
   /** The time for the coordinator to ask all new holders and record them. */
   roundSeconds: number
@@ -150,7 +150,7 @@ class FakeCluster {
     return recordOf(pinKey(cid), encodePin(pin))
   }
 
-  /** Removes the last member, unless that is the coordinator, which is the first. */
+  /** Removes the last member. The first member is the coordinator, and is never removed. */
   loseOne(): void {
     if (this.#members.size > 1) this.#members.delete(this.#all[this.#members.size - 1]!.peer)
     this.#view = viewOf([...this.#members.values()])

@@ -94,7 +94,7 @@ async function measure({ source, work, files, isPrivate, signal }: Run): Promise
   }
 }
 
-/** The paths of all files below a directory, except temporary ones. */
+/** The paths of all files below a directory, except hidden and temporary ones. */
 async function filesIn(directory: string): Promise<string[]> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
   return entries.flatMap((one) => (one.isFile() && !/^[.~]/.test(one.name) ? [join(one.parentPath, one.name)] : []))

@@ -1,5 +1,5 @@
-// A child process of `bench reach`: a relay, a peer that is reachable only through a relay, or a peer that dials it. It
-// runs its parent's commands one at a time and times them itself.
+// A child process of `bench reach`: a relay, a peer that is reachable only through a relay, or a peer that dials those
+// two. The process runs and times its parent's commands, one at a time.
 
 import { randomBytes } from 'node:crypto'
 import type { CID } from 'multiformats/cid'

@@ -1,6 +1,7 @@
 // Measures how fast lost copies are repaired. Five local processes in two zones hold pins that a sixth added before it
-// left. One is killed, and the repair rate is compared with a plain fetch. Then the rate is limited and a second is
-// killed, to measure how much repair slows reads. Last, it times a coordinator's planning for very many pins.
+// left. One is killed, and the repair rate is compared with a plain fetch. Then the rate is limited and a second
+// process is killed, to measure how much repair slows reads. Last, the benchmark times a coordinator's planning for
+// very many pins.
 import { join } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
@@ -18,7 +19,10 @@ export interface RepairOptions extends BenchOptions {
   budget: number
   /** The number of pins in the planning measurement. */
   plannedPins: number
-  /** A holder that is offline for longer is replaced, even if it has only stalled on a busy machine. */
+  /**
+   * The `repair.grace` setting: a holder that is offline for longer is replaced, even if it has only stalled on a busy
+   * machine.
+   */
   graceMs?: number
 }
 
@@ -150,7 +154,7 @@ function received(counters: ReadonlyMap<Name, ReplicaCounters>): number {
   return [...counters.values()].reduce((sum, { bytesReceived }) => sum + bytesReceived, 0)
 }
 
-/** True when all pins have their copies and no coordinator reports one as under-replicated. */
+/** True when the members hold enough copies in total, and none reports reserved space or an under-replicated pin. */
 function isReplicated(counters: ReadonlyMap<Name, ReplicaCounters>, pins: number): boolean {
   const all = [...counters.values()]
   const held = all.reduce((sum, look) => sum + look.pins, 0)

@@ -21,7 +21,7 @@ export interface Figure {
     | 'kB/h'
     | 'kB'
     | 'commits'
-  /** One per run, in order. */
+  /** The measured values in order, usually one per run. */
   values: number[]
   /** The baseline's result for the same work in each run. */
   ceiling?: Baseline

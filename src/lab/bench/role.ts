@@ -17,8 +17,8 @@ export class Role<Command extends object, Answer extends object> implements Disp
   readonly #gone: Promise<never>
 
   /**
-   * Forks the module `name` from this directory. A build uses the compiled file, because running from source takes 25
-   * MB more memory than an installed peer.
+   * Forks the module `name` from this directory. In a build, the child runs the compiled file too, because running from
+   * source takes 25 MB more memory than an installed peer.
    */
   constructor(name: string, signal: AbortSignal) {
     this.#child = fork(join(import.meta.dirname, `${name}${extname(import.meta.filename)}`), {

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:http'
 import { systemClock } from '../../base/clock.ts'
 
 export interface S3Endpoint {
-  /** `http://127.0.0.1:9000` */
+  /** The server's URL, such as `http://127.0.0.1:9000`. */
   address: string
   id: string
   secret: string

@@ -70,7 +70,7 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
     ...{ what, unit, values: column(own, at).values },
     others: [...others].map((other) => column(other, at)),
   }))
-  // Memory is known only on Linux.
+  // Drop the memory figure where it is 0: it is measured only on Linux.
   return figures.filter(({ values }) => values[0]! > 0)
 }
 

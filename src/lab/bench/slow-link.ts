@@ -12,7 +12,10 @@ export interface SlowLinkOptions {
   handshakeMs?: number
 }
 
-/** The most bytes buffered per direction. It exceeds the bandwidth-delay product, so it does not limit throughput. */
+/**
+ * Reading pauses when one direction has buffered more than this. The limit exceeds the bandwidth-delay product, so it
+ * does not limit throughput.
+ */
 const bufferedBytesMax = 32 << 20
 
 export class SlowLink implements Disposable {

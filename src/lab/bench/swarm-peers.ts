@@ -1,6 +1,6 @@
-// The swarm's peers in this process: real hosts on loopback, in one private network, with their state in memory. They
-// run the steps of a plan on schedule and report each outcome. A killed peer drops its connections without notice, as
-// in a crash. A power failure, which leaves connections hanging, is not modeled.
+// The peers of `sim network` that run in this process: real libp2p hosts on loopback, in one private network, with
+// their state in memory. They run the steps of a plan on schedule and report each outcome. A killed peer drops its
+// connections without notice, as in a crash. A power failure, which leaves connections hanging, is not modeled.
 import { readdirSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { CID } from 'multiformats/cid'
@@ -29,7 +29,9 @@ export interface AskOutcome {
   do: 'announce' | 'find' | 'closest'
   peer: PeerId
   content: number
-  /** `find` found the announcer, `announce` reached at least half of the servers, or `closest` got an answer. */
+  /**
+   * True if `find` found the announcer, `announce` reached at least half of the servers, or `closest` got an answer.
+   */
   ok: boolean
   tookMs: number
   asked: number

@@ -1,6 +1,6 @@
 // Plans one round of `sim network` from a seed: when peers are killed or started, and which peers announce or look up
 // which content. Lookups involve only peers and announcers that survive the round, so any failure is the network's
-// fault. Pure.
+// fault. No I/O.
 import * as Digest from 'multiformats/hashes/digest'
 import type { Random } from '../../base/random.ts'
 import { sha256, sha256Code } from '../../core/block.ts'
@@ -10,7 +10,7 @@ import { pick } from '../sim/random.ts'
 /** The running peers, each with the index of its process and its address. */
 export type RunningPeers = ReadonlyMap<PeerId, { process: number; address: string }>
 
-/** Contents are numbered; each has one announcer. */
+/** By the number of a piece of content, the peer that has announced it. */
 export type Contents = ReadonlyMap<number, PeerId>
 
 export type Step = { atMs: number } & (
@@ -79,7 +79,7 @@ export function planRound(
   return plan.map((steps) => steps.sort((a, b) => a.atMs - b.atMs))
 }
 
-/** The multihash of a content: its key in the DHT. */
+/** The DHT key (a multihash) of the content with this number. */
 export function contentKey(seed: number, content: number): Uint8Array {
   return Digest.create(sha256Code, sha256(new TextEncoder().encode(`swarm ${seed} content ${content}`))).bytes
 }

@@ -1,5 +1,6 @@
-// Computes and formats the results of each phase of a swarm: the success rate, hops and latency of lookups, and the
-// resource use per peer. A lookup is not penalized for missing a server that started or died during the round. Pure.
+// Computes and formats the results of each phase of `sim network`: the success rate, hops and latency of lookups, and
+// the resource use per peer. A lookup is not penalized for missing a server that started or died during the round. No
+// I/O.
 import { table } from '../../base/columns.ts'
 import { seededRandom } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
@@ -23,7 +24,7 @@ interface Counted {
   succeeded: number
   hopsMedian: number
   hopsP99: number
-  /** Peers that a lookup asked, and how many of those did not answer. */
+  /** The mean number of peers that a lookup asked. `failedMean` counts the asked peers that did not answer. */
   askedMean: number
   failedMean: number
 }

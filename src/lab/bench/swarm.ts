@@ -24,9 +24,9 @@ export interface SwarmOptions {
   seed: number
   /** The fraction of peers that is killed and replaced per minute. */
   churnPerMinute: number
-  /** How long there is churn. */
+  /** The duration of the churn phase. 0 skips that phase and the one after it. */
   churnMs: number
-  /** How long each of the phases without churn takes. */
+  /** The duration of each of the two steady-state phases. */
   restMs: number
   /** The pause after the last peer has started, in which the peers discover each other. */
   settleMs: number
@@ -48,7 +48,7 @@ export interface SwarmResult {
 
 const roundMs = 10_000
 
-/** The peers that a process starts in one batch. They do not get each other as bootstrap addresses. */
+/** The most peers that a process starts in one batch. They do not get each other as bootstrap addresses. */
 const startedAtOnce = 5
 
 /** The swarm counts as calm when no process has a longer event loop delay than this. */
@@ -105,7 +105,8 @@ class Swarm {
     const outcomes: Judged[] = []
     const none = { announce: 0, find: 0, closest: 0 }
     while (this.#running.size < nodes) {
-      // At most double the peers. The first must start alone, or peers without addresses would form separate networks.
+      // A batch at most doubles the number of peers. The first peer must start alone, or peers without addresses would
+      // form separate networks.
       const starts = Math.min(Math.max(this.#running.size, 1), startedAtOnce * processes, nodes - this.#running.size)
       outcomes.push(...(await this.#round({ durationMs: 0, kills: 0, starts, asks: none })))
       await this.#waitUntilCalm()

@@ -12,7 +12,10 @@ import { writeTree } from './growth/rows.ts'
 import { type BenchOptions, type BenchResult, type Figure, figure } from './report.ts'
 
 const [saves, saveBytes] = [20, 20_000]
-/** The setups to measure. In `lean` the writing machine's folder is lean. In `holder` the third does not open it. */
+/**
+ * The setups to measure. In `lean` the writing machine's folder is lean. In `holder` the third machine does not open
+ * the folder.
+ */
 const kinds = ['plain', 'private', 'lean', 'holder']
 
 export interface WorkOptions extends BenchOptions {

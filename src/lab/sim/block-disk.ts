@@ -15,7 +15,7 @@ export class BlockDisk {
   readonly memory = new MemoryDisk()
   /** Results of hash checks, by buffer identity. Hashing all blocks at every check would take most of a run. */
   readonly #isIntact = new WeakMap<Uint8Array, boolean>()
-  /** Results cached until the disk changes, since checkers inspect every disk each second. */
+  /** Results cached until the disk changes, since checkers inspect every disk after each step. */
   #cache = { changes: 0, held: new Map<CID, boolean>(), pinned: new Map<CID, boolean>() }
 
   /** True if the block is durable, and its bytes are right. */
@@ -34,12 +34,12 @@ export class BlockDisk {
     return isIntact
   }
 
-  /** The block's bytes, if it is held. */
+  /** The block's bytes, if the block is durable and intact. */
   read(cid: CID): Uint8Array | undefined {
     return this.holds(cid) ? this.#bytesOf(textOf(cid.multihash.bytes))!.slice() : undefined
   }
 
-  /** All blocks that are held, as raw CIDs. `except`: multihashes to leave out, as text. */
+  /** All durable, intact blocks, as raw CIDs. `except`: multihashes to leave out, as text. */
   held(except?: ReadonlySet<string>): CID[] {
     const cidOf = (name: string) => CID.createV1(codecs.raw, Digest.decode(Buffer.from(name, 'latin1')))
     const names = [...this.#map('index').keys()].filter((name) => !except?.has(name))
@@ -51,7 +51,10 @@ export class BlockDisk {
     return cached(this.#currentCache().pinned, root, compute)
   }
 
-  /** Returns a function that puts the disk back to what is durable now. No store may be open on it then. */
+  /**
+   * Returns a function that resets the disk to the data that is durable now. Close the disk's store before calling that
+   * function.
+   */
   snapshot(): () => void {
     const { memory } = this
     const [maps, files] = [copyOf(memory.maps), new Map(memory.files)]
@@ -92,7 +95,7 @@ export class BlockDisk {
     return place !== undefined && tagOf(place.fileId) === this.memory.volumes.get(path)!.tag
   }
 
-  /** True while a commit is in progress, so that the store may see data that is not durable yet. */
+  /** True while a catalog transaction is in progress, during which the store may see data that is not durable yet. */
   get isCommitting(): boolean {
     return this.memory.underway.size > 0
   }

@@ -1,6 +1,6 @@
-// Simulated gossip. A message reaches every subscriber to which a path of connections exists at that moment. Each copy
-// has its own delay, so messages can be reordered. Some copies are lost or duplicated, but the sender is never forged.
-// Traffic is counted as in gossipsub: every recipient forwards the message to the rest of its mesh.
+// Simulated gossip. A message is sent to every subscriber to which a path of connections exists at that moment. Each
+// delivery has its own delay, so messages can be reordered. Some deliveries are lost or duplicated, but the sender is
+// never forged. Traffic is counted as in gossipsub: every recipient forwards the message to the rest of its mesh.
 
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast } from '../../core/ports.ts'
@@ -12,7 +12,7 @@ type Listener = (message: { from: PeerId; bytes: Uint8Array }) => void
 
 /** A message is passed on to this many peers: gossipsub's mesh of 6, less the one that it came from. */
 const passedOn = 5
-/** Author, signature, topic and frame around a message. */
+/** The overhead of one message: its author, signature, topic and framing. */
 const envelopeBytes = 180
 const twiceShare = 0.05
 

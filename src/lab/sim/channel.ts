@@ -9,9 +9,9 @@ import { times } from '../../core/times.ts'
 import { SimError } from './errors.ts'
 import type { Host, SimulatedConnection, Stream } from './fabric.ts'
 
-/** Bytes written and not read by the other side before a writer waits. */
+/** The send window: a write blocks while the other side has more than this many bytes left to read. */
 const windowBytes = 256 * 1024
-/** Share of writes that arrive in two parts. */
+/** The fraction of writes that arrive in two parts. */
 const splitShare = 0.05
 /** A machine with an `uplink` sends its writes in packets of this size. */
 const packetBytes = 8 * 1024

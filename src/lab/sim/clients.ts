@@ -45,8 +45,8 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
   }
 
   /**
-   * Calls to running programs that have not returned. At the end of a run each is a bug, since every wait must be
-   * bounded.
+   * Calls to running programs that have not returned. Any that remains at the end of a run is a bug, since every wait
+   * must be bounded.
    */
   hanging(): O[] {
     const running = new Set(this.cluster.running().map(({ run }) => run!.program))

@@ -10,14 +10,17 @@ import type { Clock } from '../../base/clock.ts'
 interface Event {
   dueMs: number
   order: number
-  /** Undefined once it has fired or was cancelled. */
+  /** The callback; undefined once the event has fired or was cancelled. */
   fire: (() => void) | undefined
 }
 
 /** Wall time at the start of every simulation. */
 export const startWallMs = Date.UTC(2030, 0, 1)
 
-/** Node's shortest timer. Without it, rounding would let a worker wait for a moment that never comes. */
+/**
+ * The shortest delay of a timer, as in Node. Without this minimum, rounding would let a worker wait for a moment that
+ * never comes.
+ */
 const leastTimerMs = 1
 
 /** Timers of at least this length count as periodic work when time is skipped. */
@@ -71,7 +74,7 @@ export class SimulatedTime {
     for (let count = 0; count < 2; count++) await turn()
   }
 
-  /** Runs until `isDone` holds, which returns true, or until `limitMs` have passed. Errors of events propagate. */
+  /** Fires events until `isDone()` or for `limitMs`, and returns `isDone()`. Errors thrown by events propagate. */
   async run(limitMs: number, isDone: () => boolean = () => false): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
     let sameTime = 0
@@ -183,11 +186,11 @@ function nextTurn(): void {
 }
 
 interface PeerTimer {
-  /** In the peer's own monotonic time. */
+  /** When the timer fires, in the peer's own monotonic time. */
   dueMs: number
   delayMs: number
   fire: () => void
-  /** Undefined while the machine sleeps. */
+  /** Cancels the scheduled event. A timer that is set during sleep has none until the machine wakes. */
   cancel: (() => void) | undefined
 }
 
@@ -196,7 +199,7 @@ export class PeerClock implements Clock {
   readonly #time: Pick<SimulatedTime, 'nowMs' | 'schedule'>
   readonly #timers = new Set<PeerTimer>()
   #skewMs: number
-  /** Simulated time that went by while the machine slept, up to its last waking. */
+  /** How far the monotonic clock lags simulated time: the completed periods of sleep, minus the skipped periods. */
   #sleptMs = 0
   #asleepSinceMs: number | undefined
   #isStopped = false
@@ -244,7 +247,10 @@ export class PeerClock implements Clock {
     this.#skewMs += byMs
   }
 
-  /** Skips a period. Periodic work becomes due, while short timers, such as deadlines, keep their remaining time. */
+  /**
+   * Advances the clock by `byMs` at once. Long timers (periodic work) fire that much sooner, while short timers, such
+   * as deadlines, keep their remaining time.
+   */
   skip(byMs: number): void {
     this.#skewMs += byMs
     this.#sleptMs -= byMs

@@ -36,7 +36,7 @@ export interface MachinePorts {
   isDiskFull(): boolean
   /** True while the machine has no network at all. */
   isUnplugged?(): boolean
-  /** Default: a large disk that stays empty. */
+  /** Reports the disk's size and free space. Default: a large disk that is empty unless `isDiskFull`. */
   space?: (() => { freeBytes: number; totalBytes: number } | undefined) | undefined
   /** Calls back if this run ends in a power cut. */
   onPowerLoss(listener: () => void): void
@@ -46,7 +46,7 @@ export interface MachinePorts {
   nameOf(peer: PeerId): string
   /** Addresses of the peers that invited this one, with `/p2p/` suffixes. */
   invitedBy: string[]
-  /** Set only in runs that rotate the cluster secret. */
+  /** The machine's cluster secrets. Set only in simulations that rotate the secret. */
   secrets: StoredSecrets | undefined
 }
 
@@ -56,7 +56,7 @@ interface Run<P> {
   clock: PeerClock
   network: SimulatedNetwork
   disk: MountedDisk
-  /** Undefined until it has started. */
+  /** The running program; undefined until its startup has finished. */
   program: P | undefined
   onPowerLoss: (() => void)[]
 }
@@ -81,7 +81,7 @@ export interface ClusterDeps<P extends AsyncDisposable> {
 export interface ClusterOptions {
   seed: number
   zones: number
-  /** Share of segments and messages that are lost. */
+  /** The fraction of TCP segments and gossip messages that are lost. */
   loss?: number
   /** True if disks acknowledge before they sync. */
   disksLie?: boolean | undefined
@@ -214,7 +214,7 @@ export class Cluster<P extends AsyncDisposable> {
     await this.time.until(Promise.all(peers.map((peer) => this.start(peer))), startLimitMs)
   }
 
-  /** A clean stop. */
+  /** Shuts the peer's program down cleanly. */
   async stop(peer: SimulatedPeer<P>): Promise<void> {
     const { run } = peer
     if (!run) return
@@ -265,7 +265,7 @@ export class Cluster<P extends AsyncDisposable> {
     peer.run?.clock.jump(byMs)
   }
 
-  /** Skips a period on all machines, running or not. */
+  /** Advances the clocks of all machines, running or not, without simulating the time between. See `PeerClock.skip`. */
   skip(byMs: number): void {
     this.skippedMs += byMs
     for (const peer of this.peers) {
@@ -285,7 +285,10 @@ export class Cluster<P extends AsyncDisposable> {
     }
   }
 
-  /** Ends all partitions and disk faults, and wakes all machines. Does not restart stopped programs. */
+  /**
+   * Ends partitions, makes slow and full disks normal again, and wakes all machines. Does not restart stopped programs
+   * or reconnect unplugged machines.
+   */
   healAll(): void {
     this.fabric.heal()
     for (const peer of this.peers) {

@@ -8,7 +8,7 @@ import { BlockDisk } from './block-disk.ts'
 import type { PeerClock } from './clock.ts'
 import { SimError } from './errors.ts'
 
-/** Delay of a group commit, which includes all writes that arrive meanwhile. */
+/** The delay until a write is visible. All writes that arrive meanwhile join the same transaction. */
 const commitMs = 0.5
 const syncMs = 2
 
@@ -61,7 +61,10 @@ export class SimulatedDisk {
     apply(this.#durable, waiting.slice(0, Math.floor(this.#random.unit() * (waiting.length + 1))))
   }
 
-  /** Returns a function that puts the disk back to what is synced now. The machine must be off then. */
+  /**
+   * Returns a function that resets the disk to the data that is synced now. Stop the machine's program before calling
+   * that function.
+   */
   snapshot(): () => void {
     const [tables, blocks, restoreBlocks] = [copyOf(this.#durable), this.#blocks, this.#blocks.snapshot()]
     return () => {

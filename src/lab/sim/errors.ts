@@ -1,4 +1,5 @@
-// Errors of the simulated network and disk. They use the codes of the real ones, since callers branch on the code.
+// Errors of the simulated network and disk. They use the same codes as the real errors, since callers branch on the
+// code.
 import { CodedError } from '../../base/errors.ts'
 
 export type SimErrorCode =

@@ -2,8 +2,8 @@
 // connections. Each stream is delivered in order or not at all, but streams can overtake each other. Packet loss delays
 // a connection, and a cut link stalls it. If the link stays cut, each end times out independently.
 //
-// A `Host` is one run of a program, so a restart creates a new one. network.ts builds the `Network` port on top of it.
-// All randomness derives from the seed.
+// A `Host` is one run of a program, so a restart creates a new one. network.ts builds the `Network` port on top of this
+// layer. All randomness derives from the seed.
 import type { Random } from '../../base/random.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { networkLimits } from '../../network/p2p/limits.ts'
@@ -17,7 +17,7 @@ export interface Host {
   readonly clock: PeerClock
   /** Stands for the cluster secret. The handshake fails between hosts with different values. */
   readonly cluster: string
-  /** Set only in runs that rotate the cluster secret. */
+  /** The host's cluster secrets. Set only in simulations that rotate the secret. */
   readonly secrets: StoredSecrets | undefined
   opened(line: SimulatedConnection, direction: 'in' | 'out'): void
   closed(line: SimulatedConnection): void
@@ -40,9 +40,9 @@ export interface Uplink {
 export interface Machine {
   readonly address: string
   readonly zone: string
-  /** The program that runs on it now. */
+  /** The program that runs on the machine now. */
   host: Host | undefined
-  /** Dials to a machine that is off time out instead of being refused. */
+  /** Whether the machine has power. Dials to a machine that is off time out instead of being refused. */
   isOn: boolean
   /** Total bytes sent, including protocol overhead. */
   sentBytes: number
@@ -55,7 +55,7 @@ export interface Machine {
 }
 
 export interface FabricOptions {
-  /** Share of segments and gossip messages that a link loses. */
+  /** The fraction of TCP segments and gossip messages that a link loses. */
   loss?: number
 }
 

@@ -17,7 +17,7 @@ export interface Leaving extends AsyncDisposable {
 }
 type Inflict<P extends Leaving> = (peer: SimulatedPeer<P>) => void
 
-/** Delay before a member is forgotten again. By then, restarted members have found each other. */
+/** Delay before `forget` is repeated for a lost member. By then, restarted members have found each other. */
 const forgetAgainMs = 15_000
 
 export interface FaultsDeps<P extends Leaving> {
@@ -59,7 +59,7 @@ export class Faults<P extends Leaving> {
   readonly #lossesMost: number
   /** Names of peers that lost their disk or were forgotten. Data that only they stored may be lost. */
   readonly wiped = new Set<string>()
-  /** Peers that will not be started again. */
+  /** Peers that have left or are lost. They are not started again, unless one that has left rejoins. */
   readonly gone = new Set<SimulatedPeer<P>>()
   /** Machines that are lost, and to be forgotten. */
   readonly #lost = new Set<SimulatedPeer<P>>()
@@ -123,7 +123,7 @@ export class Faults<P extends Leaving> {
     if (running.length > 0) pick(this.#random, this.#kinds)(pick(this.#random, running))
   }
 
-  /** Ends partitions, sleep and disk faults, and starts every remaining member. */
+  /** Ends partitions, sleep, and slow or full disks, and starts every remaining member. */
   heal(): void {
     this.#history.event('all is healed')
     this.#healings++
@@ -291,7 +291,10 @@ export class Faults<P extends Leaving> {
     this.#scheduleForget(peer, this.#between(2_000, 15_000))
   }
 
-  /** Two members are cut off and forgotten by the others, but keep serving clients for a while before they are lost. */
+  /**
+   * Cuts off two members, and has the others forget them. The two keep serving clients for a while, and then lose power
+   * for good. Does nothing in a small cluster, after an earlier loss, or while a member is leaving.
+   */
   forgetLiving(first: SimulatedPeer<P>): void {
     const members = this.#members()
     if (this.wiped.size > 0 || this.leaving.size > 0 || members.length < 3 + lossesMost || this.gone.has(first)) return
@@ -350,7 +353,7 @@ export class Faults<P extends Leaving> {
     const awayMs = this.#between(500, 10_000)
     this.#history.event(`${peer.name} loses its disk, and is back after ${seconds(awayMs)} s`)
     this.#cluster.wipe(peer)
-    // The founder needs an invite too: with an empty home and no invite it would be a new cluster of one.
+    // The founder needs an invite too: with an empty home directory and no invite it would be a new cluster of one.
     if (peer.invitedBy.length === 0)
       peer.invitedBy = this.#members().flatMap((other) =>
         other === peer ? [] : [`${other.machine.address}/p2p/${other.peer}`],

@@ -1,4 +1,4 @@
-// The record of a simulated run: the clients' operations with their outcomes, and the injected faults. Each simulation
+// The history of a simulated run: the clients' operations with their outcomes, and the injected faults. Each simulation
 // defines its own operations. Checkers evaluate the history, and it is printed when a run fails.
 
 /**
@@ -15,7 +15,7 @@ export interface OperationBase {
   readonly startMs: number
   endMs: number
   outcome: Outcome
-  /** Why it did not work. */
+  /** The reason for a `failed` or `unknown` outcome. */
   error: string | undefined
 }
 

@@ -6,7 +6,10 @@ export class Judged {
   readonly counts: Record<string, number> = {}
   readonly findings: Finding[] = []
 
-  /** Counts one case, and records a finding unless `holds` is true or it is a duplicate. Returns `holds`. */
+  /**
+   * Counts one case, and returns `holds`. If that is false, adds the finding `what`, unless the same sentence was added
+   * before.
+   */
   check(checker: string, holds: boolean, what: string | (() => string), key?: string): boolean {
     this.add(checker)
     if (holds) return true

@@ -1,5 +1,5 @@
-// Replaces some members of an object, to inject a bug or to watch calls. All other members stay those of the real
-// object.
+// Wraps an object in a proxy that replaces some of its properties, to inject a bug or to watch calls. All other
+// properties come from the real object.
 
 export function overriding<T extends object>(real: T, overrides: Partial<T>): T {
   return new Proxy(real, {

@@ -7,7 +7,7 @@ import type { Admission, Signer } from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { FolderKey } from '../../core/sealed.ts'
 
-/** As long as a real signature, so that bytes on the wire are counted right. */
+/** The size of a real signature, so that bytes on the wire are counted right. */
 const signatureBytes = 64
 
 export function simulatedSigner(self: PeerId): Signer {
@@ -26,7 +26,9 @@ export function simulatedAdmission(self: PeerId, secret: string | undefined): Ad
   }
 }
 
-/** Simulates encryption to one peer. Only the recipient's port opens the result, which does not show the plaintext. */
+/**
+ * Simulates encryption to one peer. The ciphertext hides the plaintext, and only the recipient's `open` decrypts it.
+ */
 export function simulatedEnvelopes(self: PeerId): Envelopes {
   const keyOf = (peer: PeerId, context: Uint8Array): FolderKey => new FolderKey(signatureOf(peer, context))
   return {

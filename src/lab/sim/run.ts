@@ -15,7 +15,7 @@ import { fork } from './random.ts'
 export interface RunOptions {
   seed: number
   peers: number
-  /** The number of operations that clients start. */
+  /** The number of workload steps. A step usually starts one client operation. */
   steps: number
   /** Keeps the programs' logs, for debugging a run. */
   isVerbose?: boolean
@@ -24,7 +24,7 @@ export interface RunOptions {
 export interface RunResult<H> {
   seed: number
   findings: Finding[]
-  /** Cases judged, by checker. */
+  /** By checker, the number of cases that it has evaluated. */
   judged: Record<string, number>
   history: H
   /** A hash of all fired events, for checking that runs are deterministic. */
@@ -104,7 +104,10 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
     return new Set(this.members().map(({ run }) => this.viewOf(run!.program!))).size === 1
   }
 
-  /** Findings for peers that did not restart or finish leaving, and for hung calls. `mayStay` allows pending leaves. */
+  /**
+   * Reports violations for peers that did not restart or finish leaving, and for hung calls. `mayStay` allows pending
+   * leaves.
+   */
   unfinished({ mayStay = false } = {}): Finding[] {
     const down = this.cluster.peers.filter((peer) => !peer.run?.program && !this.faults.gone.has(peer))
     const leaving = mayStay ? [] : [...this.faults.leaving]

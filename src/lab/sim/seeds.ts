@@ -1,5 +1,5 @@
-// Runs a simulation for consecutive seeds, and totals the results. A failed run is reported with the relevant part of
-// its history and the command that replays it.
+// Runs a simulation for consecutive seeds, and totals the results. Each failed run is reported with the command that
+// replays it, and the first also with the relevant part of its history.
 import { systemClock } from '../../base/clock.ts'
 import type { Finding } from './history.ts'
 
@@ -36,12 +36,12 @@ export interface SeedsReport {
   operations: number
   acknowledged: number
   faults: number
-  /** Cases judged, by checker. */
+  /** By checker, the number of cases that it has evaluated. */
   judged: Record<string, number>
-  /** Events fired. */
+  /** The number of simulator events, such as timers and deliveries, that have fired. */
   events: number
   simulatedHours: number
-  /** Real time. */
+  /** The real time that the runs took. */
   seconds: number
   failures: { seed: number; findings: Finding[]; replay: string }[]
 }

@@ -31,20 +31,20 @@ export interface TrafficPoint {
   members: number
   /** Mean traffic sent by one member while the cluster is at rest, with headers but without `pingBytesPerSecond`. */
   bytesPerSecond: number
-  /** Sent by the busiest member. */
+  /** Like `bytesPerSecond`, for the busiest member. */
   bytesPerSecondMost: number
   /** Connections per member: the mean and the maximum. */
   lines: number
   linesMost: number
   /** Mean keep-alive traffic of one member. */
   pingBytesPerSecond: number
-  /** From the first start until all have one epoch. */
+  /** The time from the first start until the members have one epoch, before the last member joins. */
   joinedSeconds: number
-  /** From the start of the last member until all know it. */
+  /** The time from the start of the last member until all members know of it. */
   lastJoinedSeconds: number
-  /** From the first start until gossip about the joins has ended. */
+  /** The time from the first start until gossip about the joins has ended. */
   restSeconds: number
-  /** From the loss of a machine until half of the others, and all of them, think it dead. */
+  /** The times from the loss of a machine until half, and until all, of the other members consider it dead. */
   noticedByHalfSeconds: number
   noticedByAllSeconds: number
   /** The number of pairs in which one member considered the other suspect or dead while all were healthy. */
@@ -53,7 +53,7 @@ export interface TrafficPoint {
   corePerMember: number
   /** Memory per member, including its share of the simulated network. */
   bytesPerMember: number
-  /** Real time. */
+  /** The real time that the simulation of this cluster size took. */
   seconds: number
 }
 
@@ -65,7 +65,7 @@ const restLimitMs = 20 * 60_000
 const countedMs = 60_000
 const noticeLimitMs = 120_000
 const pollMs = 250
-/** Shorter than a suspicion lasts, so that polling misses none. */
+/** The interval at which false alarms are looked for. A suspicion that is refuted sooner can be missed. */
 const alarmsPollMs = 2_000
 
 type Peer = SimulatedPeer<MemberProgram>

@@ -1,5 +1,5 @@
-// The cost of a 4 KiB edit in a folder that three peers have open, from the write until three copies are proven. It includes
-// the status requests that detect the end, so the cost of those is also shown alone.
+// The cost of a 4 KiB edit in a folder that three peers have open, from the write until three copies are proven. It
+// includes the status requests that detect the end, so the CPU time of one status request is also reported.
 import { randomBytes } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -72,7 +72,10 @@ export function waitUntilSafe({ machines }: Cluster, files: number, signal: Abor
   return waitFor('a proven copy on each peer', obstacle, { everyMs: 2_000, forMs: setUpMs, signal })
 }
 
-/** Two machines create the same files while one is paused. One conflict is in the directory of the edited file. */
+/**
+ * Two machines write different content to the same paths while one of them has the folder paused. One conflict is in
+ * the directory of the edited file.
+ */
 async function makeConflicts({ machines, roots }: Cluster, { conflicts, signal }: RowOptions): Promise<void> {
   await machines[1]!.ask({ do: 'pause' })
   for (const root of roots.slice(0, 2)) {

@@ -27,10 +27,10 @@ const allScales = [1, 10, 100]
 
 export interface GrowthOptions
   extends Pick<RowOptions, 'directory' | 'edits' | 'conflicts' | 'isPrivate' | 'signal' | 'say'> {
-  /** At scale 100. */
+  /** The number of files at scale 100. `sizeBytes` is their total size. */
   files: number
   sizeBytes: number
-  /** Default: all. */
+  /** The scenarios and the scales to run. Default: all. */
   rows?: string[] | undefined
   scales?: number[] | undefined
 }
@@ -43,16 +43,16 @@ export interface GrowthResult {
   figures: {
     what: string
     unit: Measurement['unit']
-    /** One per size. */
+    /** One value for each entry of `sizes`. */
     values: number[]
     /** The value at the largest size divided by that at the smallest; null with a single size or a divisor of 0. */
     ratio: number | null
-    /** Per size, the value at each machine, the writer first. */
+    /** Per size, the value at each machine, starting with the machine that edits. */
     machines?: number[][]
   }[]
 }
 
-/** Throws REQUEST_INVALID. */
+/** Throws REQUEST_INVALID for invalid options, and on systems other than Linux. */
 export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult> {
   const { chosen, sizes, fileBytes } = plan(options)
   const measured = new Map<string, Measurement[]>()

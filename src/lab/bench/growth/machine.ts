@@ -36,14 +36,14 @@ export class Machine implements Disposable {
     return (await this.ask({ do: 'status' })).folder!
   }
 
-  /** The most private memory that the process has had since the last call. */
+  /** The highest sample of the process's private memory (`RssAnon`) since the last call. */
   takePeakBytes(): number {
     const bytes = Math.max(this.#peakBytes, this.#privateBytes())
     this.#peakBytes = 0
     return bytes
   }
 
-  /** Since the start of the process. */
+  /** The resources that the process has used since it started. */
   async usage(): Promise<Usage> {
     const { receivedBytes, ...counters } = (await this.ask({ do: 'counters' })).counters!
     const readBytes = this.#procField('io', 'rchar') - receivedBytes
@@ -93,7 +93,7 @@ export interface Waiting {
   signal: AbortSignal
 }
 
-/** Polls until `obstacle` returns undefined. Throws with its last answer when the time is over. */
+/** Polls until `obstacle` returns undefined. After `forMs`, throws an error with the last obstacle. */
 export async function waitFor(what: string, obstacle: () => Promise<string | undefined>, options: Waiting) {
   const { everyMs, forMs, signal } = options
   const untilMs = systemClock.monotonicMs() + forMs

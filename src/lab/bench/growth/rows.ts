@@ -5,13 +5,13 @@ import { dirname, join } from 'node:path'
 
 /** The options for running one row (a scenario of the benchmark) at one scale. */
 export interface RowOptions {
-  /** Empty, and removed afterwards. */
+  /** An empty working directory, which the caller removes afterwards. */
   directory: string
-  /** 1, 10 or 100. */
+  /** The multiple of the base size: 1, 10 or 100. */
   scale: number
   files: number
   fileBytes: number
-  /** Edits of which the median is taken. */
+  /** How many times an edit is repeated and measured. */
   edits: number
   /** The number of conflicts to create before edits are measured again. 0 skips that measurement. */
   conflicts: number
@@ -25,7 +25,7 @@ export interface Measurement {
   what: string
   unit: 'kB' | 'MB' | 'ms' | 's' | 'files/s' | ''
   value: number
-  /** The value for each machine, the writer first. */
+  /** The value for each machine, starting with the machine that edits. */
   machines?: number[]
 }
 

@@ -1,4 +1,4 @@
-// Two nodes of Kubo that know each other and nobody else: no bootstrap, no DHT, no mDNS.
+// Times a fetch between two Kubo (IPFS) nodes that connect only to each other: no bootstrap, no DHT, no mDNS.
 import { mkdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type OtherFetcher, Program, run, secondsOf, until } from './program.ts'

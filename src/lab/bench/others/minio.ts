@@ -1,4 +1,5 @@
-// Three MinIO nodes on this machine with one drive each. They store two data shards and one parity shard: 1.5 times the data.
+// Three MinIO nodes on this machine with one drive each. They store two data shards and one parity shard: 1.5 times the
+// size of the data.
 import { randomBytes } from 'node:crypto'
 import { access, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,7 +9,7 @@ import { freePort, Program, until } from './program.ts'
 
 const names = ['a', 'b', 'c']
 
-/** In a container MinIO refuses loopback addresses; MINIO_HOST then names another address of this machine. */
+/** In a container MinIO refuses loopback addresses; set MINIO_HOST there to another address of this machine. */
 export async function startMinio(
   scope: AsyncDisposableStack,
   directory: string,

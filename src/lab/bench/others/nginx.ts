@@ -3,14 +3,14 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePort, Program, succeeds, until } from './program.ts'
 
-/** Its command, if it is installed. */
+/** The command that runs nginx; undefined if nginx is not installed. */
 export async function findNginx(): Promise<string | undefined> {
   for (const command of ['nginx', '/usr/sbin/nginx']) if (await succeeds(command, ['-v'])) return command
   return undefined
 }
 
 export interface WebServer extends AsyncDisposable {
-  /** Without a slash at its end. */
+  /** The server's URL, without a trailing slash. */
   address: string
 }
 

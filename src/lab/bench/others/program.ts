@@ -1,5 +1,5 @@
-// Finds, starts, polls and times the programs that benchmarks compare potluck with. Each listens only on loopback, has
-// its own directory, and is killed by its process ID.
+// Finds, starts, polls and times the programs that benchmarks compare potluck with. Each listens on loopback (but see
+// MINIO_HOST in minio.ts), has its own directory, and is killed by its process ID.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -7,7 +7,7 @@ import { createServer } from 'node:net'
 import { promisify } from 'node:util'
 import { sleep, systemClock } from '../../../base/clock.ts'
 
-/** Serves the same files as potluck does, and fetches them as plain files. */
+/** Another program's server and client, which transfer the same files as potluck does in the benchmark. */
 export interface OtherFetcher extends AsyncDisposable {
   /** Fetches the served files into the new directory `to`, and returns the duration in seconds. */
   fetch(to: string): Promise<number>
@@ -67,7 +67,10 @@ export class Program implements AsyncDisposable {
   }
 }
 
-/** Below the ephemeral ports, which the system may give to any process before the program binds its own. */
+/**
+ * The TCP ports that `freePort` tries. They are below the ephemeral range, in which the system could give the chosen
+ * port to another process before the program binds it.
+ */
 const ports = { first: 10_100, count: 1_900 }
 let nextPort = process.pid * 97
 

@@ -28,7 +28,7 @@ export interface Node {
   ask(method: string, path: string, body?: object): Promise<Record<string, unknown>>
 }
 
-/** Two nodes that know each other, until the scope ends. */
+/** Starts two nodes and gives each the other's address. They are killed when `scope` is disposed of. */
 export async function startPair(
   command: string,
   directory: string,
@@ -85,7 +85,7 @@ export async function startSyncthing(command: string, directory: string, source:
   }
 }
 
-/** With its version, such as `Syncthing 2.0.15`. */
+/** The program's name with its version, such as `Syncthing 2.0.15`. */
 export async function syncthingName(command: string): Promise<string> {
   const { stdout } = await run(command, ['--version'])
   return `Syncthing ${/\d+(\.\d+)+/.exec(stdout)?.[0] ?? 'of an unknown version'}`
@@ -111,7 +111,8 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
   const [port, apiPort] = [await freePort(), await freePort()]
   const address = `tcp://127.0.0.1:${port}`
   const path = join(home, 'config.xml')
-  // Configure it before the first start, because by default it contacts discovery servers on the internet at once.
+  // Configure Syncthing before the first start, because by default it contacts discovery servers on the internet at
+  // once.
   await writeFile(path, isolatedConfig(await readFile(path, 'utf8'), address))
   const api = `--gui-address=127.0.0.1:${apiPort}`
   const args = ['serve', `--home=${home}`, '--no-browser', api, `--gui-apikey=${apiKey}`]

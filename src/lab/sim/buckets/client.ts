@@ -1,4 +1,5 @@
-// Bucket operations for simulated S3 clients. They call the same methods as the S3 adapter, with an unrestricted key.
+// Bucket operations for simulated S3 clients. They call the same methods as the S3 adapter, by default with an
+// unrestricted access key.
 import type { Grant } from '../../../peer/access-keys/record.ts'
 import type { Bucket, Use } from '../../../peer/buckets/objects.ts'
 import { type PeerProgram, streamOf } from '../peer/program.ts'

@@ -10,7 +10,10 @@ export interface Request {
   readonly key: string
   readonly peer: string
   readonly startMs: number
-  /** Infinite for a write whose outcome is unknown: it may take effect at any later time, or never. */
+  /**
+   * When the response arrived. Infinite for a write whose outcome is unknown, which may take effect at any later time,
+   * or never.
+   */
   endMs: number
   /** The value that the key had: the result of a read, or the condition of a write. */
   found?: string | undefined

@@ -96,7 +96,8 @@ export class BucketWorkload implements Workload {
   }
 
   /**
-   * An acknowledged object must have a majority of the copies that are possible in the writer's view of the cluster.
+   * An acknowledged object must have had more than half of its copies. The full number is the `copies` setting, capped
+   * by the members that offer space as far as `peer` knows.
    */
   #checkDurable(peer: Peer, object: ObjectInfo): void {
     const { ledger, judged } = this.#stage

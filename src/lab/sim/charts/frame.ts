@@ -28,7 +28,7 @@ ${colours.map(([light], index) => `.c${index}{stroke:${light}}.f${index}{fill:${
 
 export interface Heading {
   title: string
-  /** A subtitle of at most two lines. */
+  /** The subtitle. There is room for two lines of 100 characters. */
   explain: string
 }
 
@@ -69,7 +69,7 @@ export function short(value: number): string {
   return String(Math.round(value * 10) / 10)
 }
 
-/** 1,500 → 1.5k, 10,000,000 → 10M. */
+/** Abbreviates a number: 1,500 → 1.5k, 10,000,000 → 10M. */
 export function numeral(value: number): string {
   const units: [number, string][] = [
     [1e9, 'G'],

@@ -1,6 +1,6 @@
 // In a lean folder, an edit destroys the previous content if it has not been replicated yet. That version stays listed,
-// and a restore reports it as missing, but this does not disprove a claim about the loss of a machine. This module
-// finds such versions by inspecting the stores, independently of the code under test.
+// and a restore reports it as missing, but this does not disprove a peer's assurance that the loss of a machine would
+// be survived. This module finds such versions by inspecting the stores, independently of the code under test.
 import { Breaks } from '../../../base/breaks.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
@@ -11,7 +11,8 @@ const onlyVersions =
   /^the restore is incomplete: \w+: \d+ earlier versions? could not be recovered(; no answer|\. Restored)/
 
 /**
- * The CIDs of the texts written to a lean directory that no machine has now. Empty unless every store can be inspected.
+ * The CIDs of the file contents that were written to a lean folder and are in no machine's store now. Empty unless
+ * every store can be inspected.
  */
 export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: Peer): Set<string> {
   const programs = stage.cluster.running().map(programOf)

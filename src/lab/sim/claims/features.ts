@@ -5,7 +5,10 @@ import { pick } from '../random.ts'
 
 const options = {
   secrecy: ['plain', 'private', 'converted'],
-  /** How the laptop writes. `mounted` uses a mount's commit path, without the kernel or staging files. */
+  /**
+   * How the laptop writes. `mounted` calls the code with which a mount saves changes, without the kernel or staging
+   * files.
+   */
   use: ['whole', 'lean', 'partial', 'mounted', 'bucket'],
   /** Whether the NAS has the folder open. */
   nas: ['reader', 'holder'],
@@ -34,8 +37,8 @@ export function drawFeatures(random: Random): Features {
 }
 
 /**
- * All pairs of the `used` features, or of all features. Two impossible pairs are left out: a plain folder has no key to
- * print, and the single-survivor test does not use the trash.
+ * All pairs of the `used` features, or of all features if `used` is not given. Two impossible pairs are left out: a
+ * plain folder has no key to print, and the single-survivor test does not use the trash.
  */
 export function pairsOf(used?: ReadonlySet<Feature>): string[] {
   const groups = Object.values(options).map((some) =>

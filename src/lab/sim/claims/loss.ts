@@ -16,7 +16,10 @@ export const checkerOf = (kind: ClaimKind): string => `the restore works if '${k
 
 const { name } = folder
 
-/** Whether `peer` reports that the loss would be survived. `kit check` covers only that machine's own changes. */
+/**
+ * Whether the command `kind` on `peer` reports that the data would survive the loss of that machine (`risk`, `status`)
+ * or of its house (`risk home`, `kit check`). `kit check` covers only that machine's own changes.
+ */
 export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
   const asking = programOf(peer).call(async (local, options) => {
     if (kind === 'risk' || kind === 'risk home') {
@@ -74,8 +77,8 @@ export function canRead({ features }: ClaimsWorkload, claimant: Peer, peer: Peer
 }
 
 /**
- * Moves the folder to the trash. Returns false if a lock prevents that, or unless the last printed key is a recovery
- * kit, since only a kit can restore from the trash.
+ * Moves the folder to the trash. Returns false if that fails, for example because of a lock. Only a recovery kit can
+ * restore from the trash, so this returns false at once if the last printed key is not a kit.
  */
 async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<boolean> {
   if (claims.papers.at(-1)?.kind !== 'kit') return false

@@ -1,6 +1,6 @@
 // Runs the `claims` preset. Users work under faults, and at random moments a machine is asked whether a loss would be
 // survived; the first positive answer is tested. If there is none, the faults end, the advice of `status` is followed
-// until no finding is left, and the question is asked again.
+// until no finding is left, and the question is asked again. Some runs end with the test in survivor.ts instead.
 
 import type { FindingInfo } from '../../../api/findings.ts'
 import { storeTimes } from '../../../content/store/limits.ts'
@@ -65,7 +65,7 @@ export class ClaimsRun {
     cluster.fabric.unplugged.clear()
     faults.heal()
     await cluster.time.run(600_000, () => faults.areAllUp && this.#claims.isIdle)
-    // Write a file, since machines make no claims about an empty folder.
+    // Write a file, since machines give no assurances about an empty folder.
     await this.#runUntilDone(this.#claims.edit(this.#claims.laptop))
     const isResolved = await this.#followAdvice()
     await this.#checkSnapshots()

@@ -1,6 +1,6 @@
 // Cuts the power to a house right after a write is acknowledged, and restarts only one of its machines. All data that
-// this machine had made durable must be available after `recover`, or after a restore from it with the printed key. The
-// friend's machine is in another house, and keeps running.
+// this machine had made durable must be available after `recover`, or after a restore from this machine with the
+// printed key. The friend's machine is in another house, and keeps running.
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'

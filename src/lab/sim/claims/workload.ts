@@ -1,5 +1,5 @@
-// One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that it must contain. Each
-// user writes only their own paths, one operation at a time, so the model need not handle conflicts.
+// One or two laptops, a NAS and a friend's machine with one folder, and a model of the files that the folder must
+// contain. Each user writes only their own paths, one operation at a time, so the model need not handle conflicts.
 
 import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -42,7 +42,7 @@ export class ClaimsWorkload implements Workload {
   readonly used = new Set<Feature>()
   /** By snapshot label, the expected files of the user who took the snapshot. */
   readonly snapshots = new Map<string, Expected>()
-  /** The snapshots that were said to lack files when they were taken. */
+  /** The labels of the snapshots for which the peer reported lost files when it took them. */
   readonly incomplete = new Set<string>()
   /** The printed recovery kits and folder keys, newest last. */
   readonly papers: { kind: 'kit' | 'key'; key: string }[] = []
@@ -115,7 +115,10 @@ export class ClaimsWorkload implements Workload {
     void this.#act(peer, random.unit()).finally(() => this.#busy.delete(program))
   }
 
-  /** The expected files of these users. A directory is read from its disk, since a power cut may undo a write. */
+  /**
+   * The expected content of the files that the users of these machines wrote. If a machine has the folder in a
+   * directory, the content is read from there, since a power cut may undo a write.
+   */
   expected(peers: readonly Peer[] = this.house): Expected {
     const all = peers.flatMap((peer) => {
       const { role, disk } = this.machines.get(peer.name)

@@ -1,5 +1,6 @@
-// Checks the conversion of a plain folder to a private one. Every machine must use the private folder, no write may be
-// lost, the plain copies must be deleted, and no plaintext may have leaked.
+// Checks the conversion of a plain folder to a private one. Every machine that had the folder open must use the private
+// one, no acknowledged write may be lost, the plain copies must be deleted unless they are in custody, and no plaintext
+// may have leaked.
 import { differencesOf } from '../folders/ending.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'

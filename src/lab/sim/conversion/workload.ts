@@ -19,7 +19,7 @@ export interface Write {
   readonly text: string
   readonly block: Block
   readonly author: Peer
-  /** The folder was private on its author's machine. */
+  /** True if the folder was already private on the author's machine at the time of the write. */
   readonly isPrivate: boolean
   isOnDisk: boolean
   isAcknowledged: boolean

@@ -1,5 +1,5 @@
-// User actions that expose the differences between file systems. All texts have the same size, so only timestamps and
-// file IDs distinguish the files.
+// User actions that expose the differences between file systems. All written files have the same size, so a scan that
+// does not read them can distinguish them only by other metadata, such as timestamps and file IDs.
 
 import type { Random } from '../../../base/random.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -23,7 +23,7 @@ const nameSets = [
 ]
 const openMsMax = 20_000
 
-/** Returns what was done, or false if that was not possible. */
+/** Performs one action. Returns its description, or false if the action was not possible. */
 type Action = (disk: UserDisk) => string | false
 
 export class UserActions {

@@ -1,5 +1,6 @@
-// Checks a folder that every machine syncs in full: all disks have the same files, every text that the sync engine had
-// a chance to see can be restored, and no machine has reported a change that its user did not make.
+// Checks a folder that every machine syncs in full: all disks have the same files, as far as their file systems allow,
+// every file content that the sync engine had a chance to see can be restored, and no machine has reported a change
+// that its user did not make.
 import { nameOf, parentOf } from '../../../folders/disk/index/file-index.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import { wantedBetween } from '../../../folders/map/differences.ts'
@@ -40,9 +41,9 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
 
 /**
  * Lists the differences between a directory and the folder's state, and any error in the sync status. If the file
- * system treats two names as equal, one must be written and the other reported as missing. A name that it refuses must
- * be reported as missing too. If it ignores Unicode forms, directories that differ only in form must be merged. `lost`:
- * CIDs that a fault has destroyed on every machine.
+ * system treats two names as equal, one must be written and the other reported as missing. A name that the file system
+ * refuses must be reported as missing too. If the file system ignores Unicode forms, directories that differ only in
+ * form must be merged. `lost`: CIDs that a fault has destroyed on every machine.
  */
 export async function differencesOf(
   { state, disk }: Pick<OpenFolder, 'state' | 'disk'>,

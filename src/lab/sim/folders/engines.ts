@@ -26,7 +26,7 @@ export interface Engine extends AsyncDisposable {
 export interface EngineMachine {
   peer: SimulatedPeer<Engine>
   disk: UserDisk
-  /** Undefined while its program is not running. */
+  /** The machine's sync engine; undefined while it is not running. */
   readonly folder: Engine | undefined
 }
 
@@ -43,7 +43,7 @@ export class Engines {
   readonly cluster: Cluster<Engine>
   readonly machines: EngineMachine[]
   readonly log: string[] = []
-  /** The state that the machine which is starting merges before it opens its directory. */
+  /** Another machine's state of the folder. A starting machine merges it before opening its own directory. */
   #firstState: CID | undefined
 
   constructor({ seed, personalities, isVerbose }: EnginesOptions) {

@@ -61,7 +61,7 @@ export class MemoryFiles implements MemoryTree {
   /** What a sync acknowledges without making it durable. */
   liesAbout: 'nothing' | 'bytes' | 'bytes and names' = 'nothing'
   readonly #clock: Pick<Clock, 'nowMs'>
-  /** By absolute path. Nodes are replaced, never changed. */
+  /** All files, symbolic links and directories, by absolute path. Nodes are replaced, never changed. */
   #nodes: ReadonlyMap<string, MemoryNode> = new Map()
   /** The states that a power cut may restore: one from before each change since the last sync. */
   #unsynced: { nodes: ReadonlyMap<string, MemoryNode>; atMs: number }[] = []
@@ -222,7 +222,7 @@ export class MemoryFiles implements MemoryTree {
     return this.nodeAt(parentOf(path))?.device ?? 1
   }
 
-  /** Makes all names durable, and the bytes of one file. */
+  /** Makes all directory entries and one file's content durable, except for the parts that `liesAbout` names. */
   sync(path: string, liesAbout = this.liesAbout): void {
     const node = this.nodeAt(path)
     if (node && liesAbout === 'nothing') this.#cached.delete(node.bytes)
@@ -252,7 +252,7 @@ export class MemoryFiles implements MemoryTree {
     this.#cached = new WeakMap()
   }
 
-  /** Returns a function that puts the whole disk back to how it is now, with its times and without events. */
+  /** Returns a function that restores the current files and their timestamps, without notifying watchers. */
   snapshot(): () => void {
     const nodes = this.#nodes
     return () => {
@@ -262,7 +262,7 @@ export class MemoryFiles implements MemoryTree {
     }
   }
 
-  /** The disk as one process sees it. Each of its changes waits for `gate`, and does not happen if that throws. */
+  /** The disk as one process sees it. Its writes, renames and removals wait for `gate`, and fail if `gate` throws. */
   process(gate: () => Promise<void> = async () => {}): UserFiles {
     return processOf(this, gate)
   }

@@ -1,5 +1,6 @@
-// Implements the `UserFiles` port on in-memory files, for one unprivileged process. Every change first awaits a `gate`
-// callback, with which a test or a simulation can delay or kill that process.
+// Implements the `UserFiles` port on in-memory files, for one unprivileged process. Changes first await a `gate`
+// callback, with which a test or a simulation can delay or kill that process. Only `setNote` and the cleanup of
+// temporary files skip the gate.
 
 import type { AddRun } from '../../../content/files/add/add-file.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
@@ -161,7 +162,7 @@ function writing(tree: MemoryTree, gate: Gate): Writing {
 }
 
 function naming(tree: MemoryTree, gate: Gate): Naming {
-  /** Makes a change to the entries at some paths, unless it is not `possible`. */
+  /** Runs `act`, or returns false if `possible()` is falsy. Throws if one of `paths` is locked or not writable. */
   const change = async (paths: string[], possible: () => unknown, act: () => void): Promise<boolean> => {
     await gate()
     if (!possible()) return false

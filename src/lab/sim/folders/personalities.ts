@@ -4,7 +4,7 @@ import type { Capabilities } from '../../../content/files/system/capabilities.ts
 
 export interface Personality {
   capabilities: Partial<Capabilities>
-  /** Names with the same result differ only in case. */
+  /** Maps names that differ only in case to the same string. */
   foldCase?(name: string): string
   /** The error code with which a name is refused. */
   refusalOf(name: string): 'ENAMETOOLONG' | 'EINVAL' | undefined

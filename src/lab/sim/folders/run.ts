@@ -102,7 +102,7 @@ async function disturb(engines: Engines, random: Random, history: PeerHistory): 
   }
 }
 
-/** Lets time pass until a whole round has changed no state and all checks hold, or gives up. */
+/** Lets time pass until no machine's state changes for a round and all checks pass, for at most `roundsMax` rounds. */
 async function settle(engines: Engines): Promise<Judged> {
   const roots = (): string[] => engines.machines.map(({ folder }) => folder!.state.root)
   for (let round = 1; ; round++) {

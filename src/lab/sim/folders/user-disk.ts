@@ -1,5 +1,5 @@
 // A simulated user's disk, which survives crashes of its machine and has the quirks of a real file system. The real
-// sync engine runs on it. Each change that the engine reports to the folder's state is checked against a record of the
+// sync engine runs on it. Each change that the engine reports to the folder's state is checked against a log of the
 // user's actions.
 
 import { sleep } from '../../../base/clock.ts'
@@ -39,7 +39,8 @@ export class UserDisk {
   readonly personality: PersonalityName | undefined
   readonly description: string
   /**
-   * Texts that must be in the folder or its versions: all but those that the user destroyed before they were reported.
+   * The file contents that the folder must keep, as files or as versions. Content that the user overwrote or deleted
+   * before the sync engine reported it is left out.
    */
   readonly owed = new Set<string>()
   /** Reported changes that the user did not make. */
@@ -84,7 +85,7 @@ export class UserDisk {
     return this.#files
   }
 
-  /** In NFC if this disk treats the Unicode forms of a name as one. */
+  /** The path in NFC if this disk treats the Unicode forms of a name as equal; otherwise the unchanged path. */
   normalized(path: string): string {
     return this.#files.capabilities.unicode === 'distinct' ? path : path.normalize()
   }
@@ -163,7 +164,10 @@ export class UserDisk {
     return true
   }
 
-  /** Returns a function that restores the disk's current state. After that, unreported texts are no longer `owed`. */
+  /**
+   * Returns a function that restores the disk's current state. After the restore, unreported texts are no longer
+   * `owed`.
+   */
   snapshot(): () => void {
     const restore = this.#files.snapshot()
     return () => {

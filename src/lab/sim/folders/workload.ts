@@ -1,5 +1,5 @@
-// Users who write, rename and delete in a folder that every machine has in full, whether its program runs or not. Their
-// disks have the quirks of several file systems.
+// Users who write, rename and delete in a folder that every machine has in full, whether or not the machine's peer is
+// running. Their disks have the quirks of several file systems.
 import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'

@@ -1,5 +1,5 @@
-// Compares a folder with the checker's record of its versions. Every version that must be retained is listed and
-// readable, a version that was never replaced is current, and restoring to a version's time brings it back.
+// Compares a folder with the checker's own log of its versions (record.ts). Every version that must be retained is
+// listed and readable, a version that was never replaced is current, and restoring to a version's time brings it back.
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { times } from '../../../core/times.ts'
@@ -84,7 +84,10 @@ export async function checkRestores(view: HistoryView, judged: Judged): Promise<
     await restoreAndCheck(view, pick(view.stage.random, usersOf(view)), judged, { isHealed: true })
 }
 
-/** Restores a file to the time of a random version. During faults that may fail, but never restore wrong content. */
+/**
+ * Restores a file to the time of a random version. While faults last, the restore may fail, but it must not bring back
+ * wrong content.
+ */
 export async function restoreAndCheck(
   view: HistoryView,
   peer: Peer,
@@ -109,7 +112,8 @@ export async function restoreAndCheck(
     ]
     record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
     const [changes, began] = [record.changes.get(path), view.momentAt(peer)]
-    // On a slow disk, a concurrent version can be written between this one's time and the end of its commit.
+    // On a slow disk, a concurrent version can be written between the listed time of `one` and the moment when `one`
+    // was stored.
     const entries = [...(before?.live ?? []), ...(before?.past ?? [])]
     const listedMs =
       entries.find(({ dot }) => dot.writer === one.dot.writer && dot.count === one.dot.count)?.atMs ?? one.atMs

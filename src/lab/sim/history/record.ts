@@ -1,5 +1,5 @@
-// The checker's own record of every version that a machine has reported, timed independently of the machines' clocks.
-// It decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
+// The checker's own log of every version that a machine has reported, timed independently of the machines' clocks. It
+// decides which versions the folder "owes", that is, must retain: all except those whose last copy a rollback
 // destroyed, that thinning may drop, or whose retention period has passed.
 import type { CID } from 'multiformats/cid'
 import { times } from '../../../core/times.ts'
@@ -15,13 +15,13 @@ export interface SharedVersion {
   readonly cid: CID
   readonly text: string
   readonly dot: Dot
-  /** The version that was on its writer's disk before. */
+  /** The version that this one overwrote on the writing machine's disk. */
   readonly replaced: SharedVersion | undefined
-  /** The writer's clock after the write. */
+  /** The time just after the write, by the writing machine's clock. Infinite if that clock jumped during the write. */
   readonly atMs: number
   /** The true times of the first and the last change that may have replaced or deleted this version. */
   endedMs?: { first: number; last: number }
-  /** The earliest time of those changes, by the clocks of the machines that made them. */
+  /** The earliest time at which this version may have been replaced or deleted, by the changing machine's clock. */
   untilMs: number
   /** The latest timestamp that any machine's clock gave to this version's creation or replacement. */
   datedMs: number
@@ -35,7 +35,7 @@ export interface Moment {
 
 export class VersionRecord {
   readonly all: SharedVersion[] = []
-  /** By path, how many changes have begun, and how many versions restores may have made. */
+  /** By path, the number of calls to `changing`. `#restored` counts the versions that restores may have made. */
   readonly changes = new Map<string, number>()
   readonly #restored = new Map<string, number>()
   readonly #keepMs: number

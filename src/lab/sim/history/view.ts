@@ -12,7 +12,9 @@ export interface HistoryView {
   readonly machines: FolderMachines
   readonly record: VersionRecord
   readonly name: GrowingName
-  /** By machine, the versions and the words of `name` that it stored when it was last inspected. */
+  /**
+   * By machine, the file versions and the words of `name` (see name.ts) that the machine had at its last inspection.
+   */
   readonly kept: Map<string, ReadonlySet<SharedVersion | string>>
   /** Simulated time, including skipped periods. No machine's clock affects it. */
   readonly realMs: number

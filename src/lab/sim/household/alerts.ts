@@ -1,5 +1,6 @@
 // Compares a household's alerts with the injected failures. There must be no alert without a failure, no alert may be
-// repeated during one, and all must end after it. year.ts checks that each failure raises its alert.
+// repeated during a failure, and all alerts must end when the failure is over. year.ts checks that each failure raises
+// its alert.
 import type { Alert } from '../../../peer/node/observer.ts'
 import type { Peer } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'

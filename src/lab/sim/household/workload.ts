@@ -1,6 +1,6 @@
 // A household with a NAS that stays on and machines that sleep, two of which have a folder open. Users save files in
-// it, and a backup writes objects to the NAS. Acknowledged writes are recorded, so that year.ts can check them after
-// each failure.
+// the folder, and a backup writes objects to the NAS. Acknowledged writes are recorded, so that year.ts can check them
+// after each failure.
 
 import type { CID } from 'multiformats/cid'
 import { Block, codecs } from '../../../core/block.ts'
@@ -91,7 +91,7 @@ export class HouseholdWorkload implements Workload {
     if (judged.check('the NAS alone takes writes', isDone, `${key} is refused`)) this.#objects.set(key, text)
   }
 
-  /** Which machine has which block of a file or an object, as `MACHINE has BLOCK`. */
+  /** Which machine has which block of a file or an object, as `MACHINE has block INDEX`. */
   holdings(peers: readonly Peer[] = this.#stage.cluster.peers): Set<string> {
     const held = ({ name, disk }: Peer): string[] =>
       this.#blocks.flatMap((cid, at) => (disk.blocks.holds(cid) ? [`${name} has block ${at}`] : []))

@@ -1,6 +1,7 @@
 // Simulates a year of a household. On a given number of days, machines wake and sleep, users save files, and the NAS
-// receives a backup at night. Only the first minute after each change is simulated; the rest of those days and all
-// other days are skipped. Each year has one holiday, one NAS outage of several days, and one disk failure.
+// receives a backup at night. After each change, only the next minute or so is simulated, or the time until the cluster
+// settles; the rest of those days and all other days are skipped. Each year has one holiday, one NAS outage of several
+// days, and one disk failure.
 import type { Alert } from '../../../peer/node/observer.ts'
 import { addDisks, killDisk } from '../peer/data-disks.ts'
 import { type Peer, programOf } from '../peer/program.ts'
@@ -102,7 +103,10 @@ export class Year {
     await this.#recover()
   }
 
-  /** One of the NAS's two disks dies. Its blocks are rebuilt on the other before anybody has replaced it. */
+  /**
+   * One of the NAS's two added disks dies. Its blocks are rebuilt on the remaining disks before the dead disk is
+   * replaced.
+   */
   async #deadDisk(): Promise<void> {
     const { nas, alerts } = this.#home
     await this.#settle()

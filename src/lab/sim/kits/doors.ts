@@ -14,7 +14,7 @@ export class Doors {
   /** Every message between visitors and holders. */
   readonly sent: Uint8Array[] = []
   readonly #cluster: Pick<Cluster<AsyncDisposable>, 'running'>
-  /** By machine and service. */
+  /** The registered handlers, by peer ID and service. */
   readonly #handlers = new Map<string, DoorHandler>()
 
   constructor(cluster: Pick<Cluster<AsyncDisposable>, 'running'>) {

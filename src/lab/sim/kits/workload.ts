@@ -1,5 +1,5 @@
 // Extends the rights workload with users who create, test, confirm and revoke recovery kits, and revoke the access of
-// their creators. Checks that a kit which has lost access cannot decrypt later writes.
+// the machines that created the kits. Checks that a kit which has lost access cannot decrypt later writes.
 import type { PeerId } from '../../../core/peer.ts'
 import { parseKitKey } from '../../../folders/private/kit-key.ts'
 import { seedOf } from '../../../folders/private/recovery-key.ts'
@@ -92,7 +92,7 @@ export class KitsWorkload implements Workload {
     else this.rights.edit(peer)
   }
 
-  /** Checks that a kit has no key for writes whose author's ledger already denied it access. */
+  /** Checks that a kit has no key for writes whose author's ledger already denied the kit access. */
   checkKeys(): void {
     const [{ disks, writes }, { judged }] = [this.rights.witness, this.stage]
     const { statements } = disks

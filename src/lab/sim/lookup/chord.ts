@@ -1,6 +1,7 @@
 // Chord (Stoica and others 2001): IDs form a ring, and the first nodes after a key store its record. A node knows its
-// successors and its fingers: the first nodes after a half, a quarter, an eighth of the ring, and so on. Each step
-// follows the finger that is nearest to the key without passing it. Without fingers, a lookup uses only successors.
+// successors and its fingers: the first nodes that are at least a half, a quarter, an eighth (and so on) of the ring
+// ahead of it. Each step follows the finger that is nearest to the key without passing it. Without fingers, a lookup
+// uses only successors.
 import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
 export class Chord implements Method {

@@ -1,5 +1,5 @@
 // Flooding, as in the first file sharing networks: each node has a few random neighbours, and forwards every query to
-// them once. The network needs no structure, but every query reaches every node.
+// them once. The network needs no structure, but every query reaches nearly every node.
 import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
 /** The number of nodes to which a node forwards a query. */

@@ -1,7 +1,7 @@
 // Kademlia (Maymounkov and Mazieres 2002), as potluck's DHT runs it. A node knows up to k nodes at each distance. A
 // lookup queries several nodes at once for their contacts nearest to the key, and continues with the nearest nodes
-// found so far. It ends at the first node with the record, unless `isThorough` is set, or when the k nearest have
-// responded.
+// found so far. It ends when the k nearest have responded. Unless `isThorough` is set, it also ends at the first node
+// that has the record.
 
 import { bisect } from '../../../base/bisect.ts'
 import { networkLimits } from '../../../network/p2p/limits.ts'
@@ -167,7 +167,8 @@ class Shortlist {
   }
 
   /**
-   * The chain of referrals from one of the asker's contacts to `node`. It starts later if a node has left this list.
+   * The chain of referrals from one of the asker's contacts to `node`. Its beginning is missing if one of its nodes was
+   * dropped from the shortlist.
    */
   pathTo(node: number, asker: number): number[] {
     const path: number[] = []

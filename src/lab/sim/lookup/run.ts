@@ -18,7 +18,7 @@ export interface LookupOptions {
   seed: number
   /** The fraction of nodes that are offline in the second pass. */
   gone: number
-  /** The message budget for one row of the table. Lookups are repeated until it is spent. */
+  /** The message budget for one row of the table. Lookups are repeated until it is spent, up to `lookupsMost`. */
   messagesPerRow?: number
   /** Free memory on this machine. */
   freeBytes: number

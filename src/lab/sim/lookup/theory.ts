@@ -8,7 +8,7 @@ const places = (nodes: number) => Math.max(1, nodes / copies)
 
 /**
  * Each step gains one bit by choosing the bucket on the key's side. The nearest of the k random nodes in that bucket
- * shares 4.7 more bits with the key on average. So one node in 50 remains after each step.
+ * shares 4.7 more bits with the key on average. So each step divides the number of nearer nodes by about 50.
  */
 export function kademliaSteps(nodes: number): number {
   let bits = 1

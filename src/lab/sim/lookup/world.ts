@@ -8,11 +8,13 @@ import type { Population } from './population.ts'
 export interface LookupResult {
   /** A node that has the record was found. */
   isFound: boolean
-  /** Steps to that node: 1 for a contact of the asker, 2 for a contact of that contact, and so on. */
+  /**
+   * Steps to the node that has the record: 1 for a contact of the asker, 2 for a contact of that contact, and so on.
+   */
   hops: number
   /** The number of queries and responses. */
   messages: number
-  /** Nodes asked, and those of them that did not answer. */
+  /** The number of nodes asked. `failed` counts the asked nodes that did not answer. */
   asked: number
   failed: number
   tookMs: number

@@ -1,6 +1,6 @@
 // The checks of the whole-peer simulator, by the phase in which they run. A check does nothing if its workload is not
-// part of the run. Some workloads also check responses as they arrive: claimed copies, acknowledged objects and
-// revocations.
+// part of the run. Some workloads also check responses as they arrive: reported numbers of copies, acknowledged objects
+// and revocations.
 import { checkObjects } from '../buckets/linearizable.ts'
 import { checkConverted, checkConverts, searchPlaintext } from '../conversion/ending.ts'
 import { checkDisks, checkReports } from '../folders/ending.ts'
@@ -19,16 +19,19 @@ import type { World } from './world.ts'
 type Check = (world: World, judged: Judged) => unknown
 
 export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<string, Check>> = {
-  /** The faults have just ended, and garbage collection is still to come. A finding ends the run. */
+  /** The faults have just ended, and the final garbage collections have not run yet. A failed check ends the run. */
   healed: {
     secrecy: ({ rights }) => rights?.witness.search(),
   },
-  /** All members have started again. A finding ends the run. */
+  /** All members have started again. A failed check ends the run. */
   running: {
     converts: ({ conversion }, judged) => conversion && checkConverts(conversion, judged),
     wait: checkWait,
   },
-  /** All members run and have collected their garbage. After a finding the cluster gets more time, up to a limit. */
+  /**
+   * All members run and have collected their garbage. If a check fails, the cluster gets more time and the checks are
+   * repeated, up to a limit.
+   */
   atRest: {
     disks: ({ disks }, judged) => disks && checkDisks(disks, judged),
     pool: ({ pool }, judged) => pool && new PoolEnding(pool, judged).judge(),

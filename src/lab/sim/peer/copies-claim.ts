@@ -1,8 +1,11 @@
-// Extracts from a status whether it claims that shared content has enough copies. That is the part of its verdict that
-// checkers can verify against the disks.
+// Decides whether a result of `status` says that shared content has enough copies. That is the part of its safety
+// verdict that checkers can verify against the disks.
 import type { Status } from '../../../api/peer.ts'
 
-/** Causes of an unsafe verdict that are unrelated to copies. They are ignored, or they would mask a false claim. */
+/**
+ * Causes of an unsafe verdict that are unrelated to copies. They are ignored, or they would hide a false report of
+ * enough copies.
+ */
 const otherCauses = ['keyUnprinted', 'kitOutdated', 'lock', 'held', 'unshareable', 'localChanges']
 
 export function copiesClaimOf({ safety, findings = [] }: Status): { isSafe: boolean; message: string } {

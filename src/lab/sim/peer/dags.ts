@@ -52,7 +52,7 @@ export class Dags {
     return this.names.get(keyOfBlock(cid)) ?? `${cid.code === codecs.raw ? 'block' : 'node'} ${cid}`
   }
 
-  /** All stored blocks at and below some roots, each once. */
+  /** The given roots and their known descendants, each once, even if lost. Omits CIDs that imply their own bytes. */
   blocksOf(...waiting: CID[]): CID[] {
     const found = new Map<string, CID>()
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {

@@ -81,7 +81,7 @@ export function killDisk(world: World, peer: Peer): string | false {
 }
 
 /**
- * Destroys a disk, which its owner replaces in half of the cases. Without two working disks, calls `addDisks` instead.
+ * Destroys a disk, which the user replaces in half of the cases. Without two working disks, calls `addDisks` instead.
  */
 export function loseDisk(world: World, peer: Peer): void {
   const path = killDisk(world, peer)

@@ -37,7 +37,7 @@ export interface LocalPeerOptions extends Pick<OnlinePorts, 'assemble'> {
   /** The user's disks: one for each folder that may have a directory. */
   disks: readonly UserDisk[]
   ticket?: Ticket | undefined
-  /** Set only in runs that use recovery kits. */
+  /** The simulated doors of all machines. Set only in runs that use recovery kits or redeem tickets. */
   doors?: Doors | undefined
   /**
    * Receives this machine's desktop alerts. Skipped time counts towards another member's absence only if this machine's

@@ -35,7 +35,10 @@ export const faultTable = {
     history.event(`${peer.name} loses all its blocks`)
     ledger.destroy(peer, () => peer.disk.blocks.loseAll())
   },
-  /** Partitions off up to half of the members. Like `switchOff`, it is meant to outlast the repair grace period. */
+  /**
+   * Partitions off up to half of the members. As with `switchOff`, the absence is meant to outlast the repair grace
+   * period.
+   */
   isolate({ cluster, history, ledger, random }) {
     const [members, forMs] = [ledger.members(), 40_000 + 80_000 * random.unit()]
     const side = members.filter(() => random.unit() < 0.4).slice(0, Math.floor(members.length / 2))
@@ -140,8 +143,8 @@ function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
 }
 
 /**
- * Corrupts blocks. Only the checks of the pool workload tolerate losses, so other blocks are corrupted only if two more
- * machines hold them, unless `rotsAnything` is set.
+ * Corrupts blocks. Only the checks of the pool workload tolerate losses, so a block that is not content of that
+ * workload is corrupted only if two other machines have it, unless `rotsAnything` is set.
  */
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
   const sealed = rights?.witness.disks

@@ -27,7 +27,7 @@ const ofPins = {
     withSessions(real, (session) => ({
       fetchAll: (roots, options) => session.fetchAll(roots.length > 2 ? roots.slice(1) : roots, options),
     })),
-  // The writer of a group keeps only its manifest, before anybody has proven a copy.
+  // The machine that creates a group releases all but the manifest before any holder has proven a copy.
   'drops-own-writes': (real) =>
     withEdits(real, (edit) => (`${edit.name}`.startsWith('manifest/') ? { ...edit, metadataOnly: true } : edit)),
   // The store's garbage collection roots are never removed or reduced to metadata, so no content is released.
@@ -37,7 +37,7 @@ const ofPins = {
 } satisfies Record<string, Spoil>
 
 const ofWholePins = {
-  // A holder claims a pin when only its root has arrived.
+  // A holder reports a pin as held when only its root has arrived.
   'held-too-soon': (real) =>
     withSessions(real, (session) => ({ fetchDag: async (cid, options) => void (await session.get(cid, options)) })),
   // A coordinator receives `held` when a member responds `fetching`. The patterns are length-prefixed CBOR strings.
@@ -130,7 +130,7 @@ const ofFolders = {
   },
 } satisfies Record<string, Bug['folder']>
 
-/** Bugs that make a peer claim falsely that data can be recovered. */
+/** Bugs that make a peer report falsely that data can be recovered. */
 const ofClaims = {
   // A key counts as a means of recovery although it was never shown to the user.
   'counts-unprinted-keys': {

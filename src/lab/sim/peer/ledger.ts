@@ -12,14 +12,20 @@ import type { Peer, PeerProgram } from './program.ts'
 
 /** A coordinator queries each holder again after this time, so a detectable loss must be known by then. */
 const noticeMs = times.pinsConfirmedMs
-/** Additional running time to detect a loss, since no work happens during skipped time. */
+/**
+ * Extra time after `noticeMs` in which the machines run and can detect a loss, since no work happens during skipped
+ * time.
+ */
 const catchUpMs = 60_000
 
 interface Loss {
   peer: Peer
   /** `left`: the member left the cluster or released its copy, without a fault. */
   kind: 'destroyed' | 'left'
-  /** When the loss became detectable, skipped time included. Undefined for rot that no scrub has read yet. */
+  /**
+   * When the loss became detectable, skipped time included. Undefined for corruption that no scrub (`verify`) has read
+   * yet.
+   */
   sinceMs: number | undefined
   /** Simulated time until which a status may count the copy. */
   untilMs: number

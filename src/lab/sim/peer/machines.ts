@@ -10,9 +10,9 @@ import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role } fr
 export interface Machine {
   role: Role
   disk: UserDisk
-  /** It has been lean or partial, so an edit may have destroyed content that no store had yet. */
+  /** True if the machine has ever been lean or partial, so an edit may have destroyed content that no store had yet. */
   wasLean: boolean
-  /** The `keyOfBlock` of each block that its user has added. */
+  /** The `keyOfBlock` of each block that the machine's user has added. */
   readonly added: Set<string>
 }
 

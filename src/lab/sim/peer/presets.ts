@@ -65,7 +65,7 @@ function claimsOf(random: Random): ReturnType<Preset['shapeOf']> {
 
 export const presets = {
   claims: { peers: 3, steps: 24, peersMin: 3, bugs: claimBugs, shapeOf: claimsOf },
-  // Admission is not simulated, so runs with roles have no joins or leaves.
+  // Runs with roles have no joins or leaves, because the `join` fault does not simulate admission by an admin.
   peer: {
     ...{ peers: 4, steps: 30, peersMin: 4, bugs: [...bugNames, ...claimBugs] },
     shapeOf(random) {
@@ -80,8 +80,8 @@ export const presets = {
           pool: poolOf(random, 0.1),
           faults: [...poolFaults, ...bursts],
         }
-      // If an admin is interrupted after a purge, holders keep the purged content for the retention period. Keep that
-      // short, since the run must outlast it.
+      // If an admin is interrupted after a purge, holders keep the purged content for the retention period. Keep the
+      // period short, since the run must outlast it.
       const pool = { ...poolOf(random, 0), keepMs: dayMs }
       return {
         ...{ ...common, trouble: 'still', pool, rights: { storageMachines: 1, expels: false } },

@@ -1,5 +1,5 @@
 // The program of a simulated machine: a `LocalPeer`, plus helpers for user actions that take several calls. Checkers
-// may also inspect its components. The few helpers that bypass the public operations explain why.
+// may also inspect its components. Some helpers bypass the public operations.
 
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../../base/abort.ts'
@@ -29,20 +29,20 @@ export type Level = ReturnType<typeof levelIn>
 /**
  * How a machine uses a folder, which is unrelated to its role as a member. `whole`: all files are in a directory and in
  * the store. `partial`: only the subdirectory `selected` is synced. `bare`: the folder is open without a directory.
- * `holder`: it is never opened.
+ * `holder`: the machine only stores copies, and never opens the folder.
  */
 export type Role = 'whole' | 'lean' | 'partial' | 'bare' | 'holder'
 
 export interface FolderSpec {
   name: string
-  /** Its directory on every machine. */
+  /** The path of the folder's directory, which is the same on all machines. */
   root: string
   isPrivate?: boolean
 }
 
 export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket' | 'doors' | 'onAlert'> {
   copies?: number
-  /** Larger content is divided into groups. */
+  /** The size limit of a group. Larger content is divided into several groups. */
   groupBytes?: number | undefined
   /** Wraps the dependencies of the pins component, to observe its calls. */
   watch?: Bug['pins']
@@ -57,7 +57,7 @@ export interface ProgramOptions extends Pick<LocalPeerOptions, 'disks' | 'ticket
 export const selected = 'd'
 /** The size limit of a group. It must fit the largest simulated block. */
 export const groupBytes = leafMostBytes
-/** A holder that is away for longer is replaced. */
+/** The `repair.grace` setting: a holder that is offline for longer is replaced. */
 export const graceMs = 40_000
 /** The timeout of `call`. It is below `longTimerMs` in ../clock.ts, so that skipping time does not expire it. */
 const deadlineMs = 44_000
@@ -229,7 +229,9 @@ export class PeerProgram implements Leaving {
     return leaveCluster(this.components, this.#clock, {})
   }
 
-  /** Bypasses the public operation, which refuses a machine that seems alive. That harder case is simulated too. */
+  /**
+   * Bypasses the public operation, which refuses to forget a machine that seems alive. Simulations forget those too.
+   */
   forget(peer: PeerId): Promise<void> {
     return this.components.members.forget(peer)
   }

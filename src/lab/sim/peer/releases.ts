@@ -1,6 +1,6 @@
 // Checks every release of a root against the disks. No release may expose the only copy of a needed block to garbage
-// collection. If its reason is `proven` (other holders have proven their copies) or `ended` (the pin was removed), that
-// reason must also be true at the time of the release.
+// collection. If the reason for a release is `proven` (other holders have proven their copies) or `ended` (the pin was
+// removed), that reason must also be true at the time of the release.
 import type { CID } from 'multiformats/cid'
 import { readManifest } from '../../../content/pins/groups/manifest.ts'
 import { groupPrefix } from '../../../content/pins/pin.ts'
@@ -146,7 +146,7 @@ export class ReleaseWatch {
     const get = async (cid: CID): Promise<Block> =>
       Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
     const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
-    // The writer of a group may be one of its holders.
+    // The machine that created a group may be one of its holders.
     const staying = cluster.peers.filter(
       (one) => one !== peer || (name.startsWith('manifest/') && proving.includes(one)),
     )

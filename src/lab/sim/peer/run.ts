@@ -37,7 +37,7 @@ const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
  * the partitioned writer reaches that limit.
  */
 const monthMs = 27 * dayMs
-/** A higher event rate per machine indicates a busy loop. An idle machine stays below a tenth of it. */
+/** More simulator events per machine and second indicate a busy loop. An idle machine stays below a tenth of this. */
 const eventsPerSecondMax = 200
 const atRest = 'the cluster comes to rest'
 
@@ -216,9 +216,9 @@ class PeerModel extends Model<PeerProgram, Operation> {
     let ending = new Judged()
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
-      // Some rounds skip days, after which the groups of an interrupted add or a lost writer are released. They come
-      // late, so that most runs end before versions expire. With roles, expired content stays in custody for one more
-      // period.
+      // Some rounds skip days, after which the groups of an interrupted add or a lost writer are released. These rounds
+      // come late, so that most runs end before versions expire. With roles, expired content stays in custody for one
+      // more retention period.
       const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
       restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
       const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
@@ -236,8 +236,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   /**
-   * Extra time to skip if the founder is no longer an admin. Holders then ignore its retention period, and keep expired
-   * content for their default period.
+   * Extra time to skip if the founder is no longer an admin. Holders then ignore the retention period that the founder
+   * set, and keep expired content for their default period.
    */
   #defaultCustodyMs(): number {
     const founder = this.cluster.peers[0]!.peer

@@ -17,7 +17,7 @@ export interface Shape {
   /** Mean time between two operations. */
   stepMs: number
   faultEverySteps: number
-  /** The share of messages that the network drops. */
+  /** The fraction of messages that the network drops. */
   loss?: number
   /** The maximum number of disks and machines that the run may lose. */
   lossesMost?: number
@@ -41,7 +41,7 @@ export interface Shape {
   bucket?: true
   /** Locked objects or snapshots, and a hostile admin at the end. */
   locks?: { kind: 'bucket' | 'plain' | 'private'; hasRoles: boolean }
-  /** A household with these features. One claim that a loss would be survived is tested by causing that loss. */
+  /** A household with these features. One assurance that a loss would be survived is tested by causing that loss. */
   claims?: Features
   /** A NAS and machines that sleep, for a year. Each step is a day. */
   household?: { copies: number }
@@ -53,7 +53,9 @@ export interface Stage extends ModelDeps<PeerProgram, PeerHistory> {
   shape: Shape
   users: Users
   ledger: CopyLedger
-  /** Collects findings that are final, unlike those that may disappear as the cluster settles. */
+  /**
+   * Collects the violations that fail the run for good, unlike violations that may disappear as the cluster settles.
+   */
   judged: Judged
   /** Machines that were admitted as storage, and never get another role. */
   storage: Map<Peer, Ticket>

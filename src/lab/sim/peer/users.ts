@@ -20,7 +20,7 @@ export interface Workload {
   readonly machines?: FolderMachines
   /** Runs before the first operation and the first fault. */
   prepare?(first: Peer): Promise<void>
-  /** Begins one operation. `awake` is empty if no machine can be asked now. */
+  /** Begins one operation. `awake` has the machines that can take one now, and may be empty. */
   step(awake: readonly Peer[]): void
   /** Makes one change to the workload's folder on this machine. */
   edit?(peer: Peer): void

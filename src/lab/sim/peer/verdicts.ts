@@ -1,6 +1,7 @@
-// Compares the verdict of `status` with the disks of a settled cluster. It may be "safe" only if all current files and
-// pins would survive the loss of any one machine, or have the single copy that was requested. It must be "safe" if all
-// content has its copies, including one in a second zone. ../rights/ending.ts checks its private folder likewise.
+// Compares the verdict of `status` with the disks of a settled cluster. The verdict may be "safe" only if all current
+// files and pins would survive the loss of any one machine, or have the single copy that was requested. It must be
+// "safe" if all content has its copies, including one in a second zone. ../rights/ending.ts checks its private folder
+// likewise.
 import type { CID } from 'multiformats/cid'
 import { Breaks } from '../../../base/breaks.ts'
 import { keptIn } from '../../../folders/map/contents.ts'

@@ -1,5 +1,5 @@
-// Calls `wait` on every machine right after the last edits. When the call returns, the user's files must be shared, the
-// directories must match the reported state, and the reported copies must exist on the disks.
+// Calls `wait` on every member that is not leaving, right after the last edits. When the call returns, the user's files
+// must be shared, the directories must match the reported state, and the reported copies must exist on the disks.
 import type { Settled } from '../../../api/wait.ts'
 import { contentsSince } from '../../../folders/map/contents.ts'
 import type { UnsettledError } from '../../../peer/home/errors.ts'
@@ -13,7 +13,10 @@ import type { World } from './world.ts'
 const checker = 'wait returns only when the work is done'
 const timeoutMs = 60_000
 
-/** Checks that `wait` succeeds in a cluster that has all its copies, unless files or revoked access need the user. */
+/**
+ * Checks that `wait` succeeds in a cluster that has all its copies, unless the user must act first, for example on held
+ * files or revoked access.
+ */
 export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged: Judged): Promise<void> {
   const failure = await programOf(peer)
     .peer.wait({ timeoutMs })

@@ -1,5 +1,5 @@
 // Generates content from a seed: small DAGs with one root and a few leaves. Some leaves occur in several DAGs, as
-// chunks of real files do. Their bytes are random, and are only ever compared.
+// chunks of real files do. The leaves contain random bytes.
 import type { CID } from 'multiformats/cid'
 import { bytesField } from '../../../base/protobuf.ts'
 import type { Random } from '../../../base/random.ts'
@@ -9,10 +9,10 @@ import { Block, codecs } from '../../../core/block.ts'
 import { pick } from '../random.ts'
 
 export interface Dag {
-  /** Its name in a history. */
+  /** The DAG's name in failure reports, such as `d1`. */
   name: string
   root: CID
-  /** Without duplicates, and with the root last. */
+  /** The DAG's blocks, without duplicates, and with the root last. */
   blocks: readonly Block[]
   sizeBytes: number
 }

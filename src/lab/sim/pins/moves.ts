@@ -1,4 +1,4 @@
-// Computes how many bytes the pins of a run needed to transfer, and checks that the actual traffic is close to that.
+// Computes how many bytes the pins of a run needed to transfer, and checks that the members did not fetch much more.
 import type { Judged } from '../judged.ts'
 
 export interface Moved {
@@ -10,7 +10,7 @@ export interface Moved {
 export interface PastHolder {
   hasAdded: boolean
   isNewcomer: boolean
-  /** How often it lost its copy or left, and how often it was away beyond the grace time. */
+  /** How often the member lost its copy or left. `absences`: how often it was offline beyond `repair.grace`. */
   losses: number
   absences: number
 }
@@ -19,7 +19,7 @@ export interface PinMoves {
   sizeBytes: number
   /** The highest number of copies in any pin request. */
   copies: number
-  /** In the order in which they were first listed. */
+  /** The pin's present and former holders, in the order in which its record first listed them. */
   holders: readonly PastHolder[]
   /** How often a member has obtained all of the pin's blocks by replication. */
   gains: number

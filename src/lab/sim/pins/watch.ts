@@ -1,5 +1,5 @@
-// Observes the `pins` preset after every step. Checks that partitioned coordinators record no new holders and that no
-// member reserves more than its capacity, and counts fetched and needed bytes.
+// Observes the `pins` preset after every step. Checks that coordinators that are cut off from the majority record no
+// new holders and that no member reserves more than its capacity, and counts fetched and needed bytes.
 
 import { type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import type { FetchSession } from '../../../core/ports.ts'
@@ -11,9 +11,9 @@ import { type Moved, neededBytesOf } from './moves.ts'
 
 /** Members that reach one another, and are at most half of the cluster. */
 interface Minority {
-  /** From this time on they must know that they are cut off. */
+  /** The time by which these members must have detected that they are cut off. */
   knownAtMs: number
-  /** The holders in their records, as `holder of CID`. */
+  /** The holders that these members' pin records list, as `holder of CID`. */
   recorded: Set<string>
 }
 

@@ -43,7 +43,7 @@ export class Claims {
   /** The states of the folder that had proven copies, by CID. */
   readonly states = new Map<string, CID>()
   readonly #deps: ClaimsDeps
-  /** Guarantees by owner (the pin, write or state that needs the blocks), then by block. */
+  /** Guarantees by the pin, write or state that needs the blocks (`owner` in this file), then by block. */
   readonly #promises = new Map<string, Map<string, Promised>>()
 
   constructor(deps: ClaimsDeps) {

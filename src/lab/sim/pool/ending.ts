@@ -108,7 +108,7 @@ export class PoolEnding {
   #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
     const { state, copies, why = '', lost } = status
     if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
-    // A lean machine can serve bytes from its user's file that no store has room for.
+    // A lean machine can still serve content from its user's file when no store has room for that content.
     const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
     const { current = [], past = [] } = Object.groupBy(
       gone.filter((file) => !isServed(file)),
@@ -232,7 +232,8 @@ export class PoolEnding {
     // that it had at that time.
     const manifests = this.#members.flatMap((peer) => {
       const { pins } = programOf(peer).store
-      // Holders keep the manifests, and so does the writer until the holders have proven their copies.
+      // Holders keep the manifests, and so does the machine that created them, until the holders have proven their
+      // copies.
       const names = ['', 'manifest/'].flatMap((kind) => pins.names(kind + groupPrefix + pinSetPrefix))
       return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
     })

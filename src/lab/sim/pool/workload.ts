@@ -54,7 +54,7 @@ export class PoolWorkload implements Workload {
   readonly texts: Text[] = []
   /** Targets of `folders.move`, as `machine path`. The machine may never have had their content. */
   readonly movedBlindly = new Set<string>()
-  /** Set by the latest final check: the live pins, and the roots of the files and pins that have all their blocks. */
+  /** The pins that still exist. `readable`: the roots of the complete files and pins. ending.ts sets both. */
   kept: { dag: Pinned; wanted: number }[] = []
   readable: CID[] = []
   readonly #keepMs: number
@@ -276,7 +276,7 @@ export class PoolWorkload implements Workload {
     if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))
   }
 
-  /** Requests the status soon after a change, when its claim is most likely to be wrong. */
+  /** Requests the status soon after a change, when the reported number of copies is most likely to be wrong. */
   #checkStatusSoon(peer: Peer, dag: Dag | undefined): void {
     const delayMs = askAfterMostMs * this.stage.random.unit() ** 2
     this.stage.cluster.time.schedule(delayMs, () => this.#checkStatus(peer, dag))

@@ -10,15 +10,18 @@ export interface Operation extends OperationBase {
   readonly key: string
   /** True if the operation needs a quorum of owners, without stand-ins. */
   readonly strict: boolean
-  /** What a put, a cas or a remove writes. */
+  /** The name of the write, for a put, a compare-and-set (`cas`) or a remove. */
   readonly write: WriteName | undefined
   /** The values that the writer had read and meant to replace. If `isGuess`, all values that it may have replaced. */
   saw: readonly WriteName[]
-  /** True for a put without a causal context from an earlier read. Its `saw` is only an upper bound. */
+  /**
+   * True for a put that replaces whichever values the peer finds, without a read first. Its `saw` is only an upper
+   * bound.
+   */
   readonly isGuess: boolean
   /** For a get, the siblings that it returned. */
   values: readonly WriteName[]
-  /** A write: the peers that acknowledged it, by name. */
+  /** For a write, the names of the peers that acknowledged it. */
   acknowledgedBy: readonly string[]
 }
 

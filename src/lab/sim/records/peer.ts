@@ -19,7 +19,7 @@ export interface PeerOptions {
   bug?: RecordBug | undefined
 }
 
-/** The number of addresses in an invite, and the interval at which they are dialed. */
+/** The most inviters that a peer dials. `meetEveryMs` is the pause between its attempts. */
 const invitersMax = 3
 const meetEveryMs = 2_000
 /** How often a leaving peer checks whether it has handed off all its records. */
@@ -39,7 +39,7 @@ const refusals = new Set([
 type Rotations = Awaited<ReturnType<StoredSecrets['openRotations']>>
 type LocalRecord = ReturnType<ClusterComponents['records']['local']> extends Iterable<infer One> ? One : never
 
-/** Members and records, wired as in production. */
+/** Starts the membership protocol and the records, wired as in production. */
 export async function startPeer(ports: MachinePorts, options: PeerOptions): Promise<Program> {
   const { zone, capacity } = ports
   const rules = rulesWithBug(options.bug)

@@ -10,11 +10,11 @@ export interface Shown {
 }
 
 export interface ClientWrite {
-  /** Undefined removes the key. */
+  /** The value to write. Undefined removes the key. */
   value: string | undefined
   /**
-   * The values to replace: with the context of a get, those that it returned; with `unread`, all that the peer finds;
-   * with undefined, none.
+   * Selects the values to replace. The context of a `get` replaces the values that the `get` returned, `unread`
+   * replaces all values that the peer finds, and undefined replaces none.
    */
   context: unknown | 'unread'
   /** Requires a quorum of owners, without stand-ins. */
@@ -24,7 +24,7 @@ export interface ClientWrite {
 }
 
 export interface Written {
-  /** Names of the peers that have it durably. */
+  /** Names of the peers that have acknowledged the write as durable. */
   acknowledgedBy: string[]
   /** The values of all siblings after the write, including its own. */
   left: string[]
@@ -35,7 +35,7 @@ export interface Program extends Leaving {
   /** If this throws, `isRefusal` tells whether the write certainly had no effect. */
   write(key: string, write: ClientWrite): Promise<Written>
   list(): Promise<string[]>
-  /** Calls back with the values that a key has now. */
+  /** Calls `listen` with a key's values when they change. Returns a function that stops watching. */
   watch(listen: (key: string, values: string[]) => void): () => void
   /** True for an error after which the write has certainly not happened, and never will. */
   isRefusal(error: unknown): boolean
@@ -45,7 +45,7 @@ export interface Program extends Leaving {
   move?(to: { zone: string; capacity: number }): Promise<void>
   setCopies?(copies: number): void
   setPolicy?(prefix: string, isStrict: boolean): Promise<unknown>
-  /** Recovers from the loss of a majority. Returns false if none had been lost. */
+  /** Recovers from the loss of a majority. Returns false if no recovery was needed. */
   recover?(): Promise<boolean>
   inspect(): Inspected
 }
@@ -56,9 +56,9 @@ export interface Inspected {
   held(key: string): { values: string[]; removed: boolean } | undefined
   /** True if this peer owns the key by its own view. */
   owns(key: string): boolean
-  /** The number of writes that it has yet to deliver as a stand-in. */
+  /** The number of writes that the peer has yet to deliver as a stand-in. */
   hints: number
   epoch: string
-  /** The ID of its current cluster secret, in runs that enable rotation. */
+  /** The ID of the peer's current cluster secret, in runs that enable rotation. */
   secret?: string | undefined
 }

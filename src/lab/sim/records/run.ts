@@ -178,7 +178,10 @@ class RecordsModel extends Model<Program, Operation> {
     run?.program?.rotate?.().catch(() => {})
   }
 
-  /** Waits until all members are running with the same view, all hints are delivered, and all replicas are equal. */
+  /**
+   * Waits until all members are running with the same view, all hints are delivered, and all replicas are equal, or for
+   * `settleLimitMs`.
+   */
   async #settle(): Promise<void> {
     const { time } = this.cluster
     const untilMs = time.nowMs + settleLimitMs

@@ -14,7 +14,7 @@ export interface WorkloadOptions {
   /** The number of contended keys. As many further keys, the "counters", are used for compare-and-set. */
   hotKeys: number
   coldKeys: number
-  /** The fraction of operations that are strict. */
+  /** The fraction of ordinary gets, puts and removals that are strict. Compare-and-sets are always strict. */
   strictShare: number
 }
 

@@ -15,12 +15,12 @@ export interface PlainBlock {
    * By machine, the CIDs under which it has stored the block, as plaintext or as ciphertext. Both differ from `cid`.
    */
   readonly names: Map<Peer, CID[]>
-  /** The IDs of the keys with which some disk has had it encrypted. */
+  /** The IDs of the keys with which the block has been encrypted on any disk. */
   readonly keyIds: Set<string>
 }
 
 export class PrivateBlocks {
-  /** By the multihash of the plaintext. */
+  /** All blocks seen so far, by the multihash of their plaintext. */
   readonly blocks = new Map<string, PlainBlock>()
   readonly #peers: readonly Peer[]
   readonly #seen = new Map<Peer, { changes: number; names: Set<string>; ring: KeyRing }>()

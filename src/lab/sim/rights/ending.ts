@@ -109,7 +109,7 @@ export class RightsEnding {
       holders: this.#holders(members, cid, keys),
     }))
     const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
-    // A lean machine holds no copy.
+    // A lean machine has no copy in its store.
     const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
     const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
     for (const peer of readers) {

@@ -1,5 +1,5 @@
 // Checks secrecy and revocations by inspecting disks and messages. It records the author's ledger at each write,
-// because a machine must honor a revocation only once it has received it.
+// because a machine must honor a revocation only after receiving the revocation.
 import { type Block, isSealed } from '../../../core/block.ts'
 import type { Ledger } from '../../../network/rights/ledger.ts'
 import { levelIn } from '../../../network/rights/state.ts'
@@ -10,7 +10,10 @@ import type { Stage } from '../peer/stage.ts'
 import { bytesOn, PrivateBlocks } from './disks.ts'
 import { Needles } from './needles.ts'
 
-/** Markers for detecting leaks. All private names and contents contain the first; some plain ones, the second. */
+/**
+ * Markers for detecting leaks. `private` is in all file names and contents of the private folder, and `plain` is in the
+ * unencrypted content that the rights workload adds.
+ */
 export const marks = { private: 'Confidential', plain: 'MembersOnly' } as const
 
 /** One write of a file in the private folder. */
@@ -21,7 +24,7 @@ export interface Write {
   readonly block: Block
   readonly author: Peer
   readonly isOnDisk: boolean
-  /** The IDs of the ledger statements that its author had. */
+  /** The IDs of the ledger statements that the author had at the time of the write. */
   readonly known: ReadonlySet<string>
   /** Machines that had no access according to the author's ledger, and have not been granted any since. */
   readonly barred: Set<Peer>
@@ -30,7 +33,7 @@ export interface Write {
   /** The author has been read-only at some time after the write. */
   wasInterrupted: boolean
   isAcknowledged: boolean
-  /** Its author's user has overwritten or deleted it. */
+  /** The user has since overwritten or deleted the file on the author's disk. */
   isReplaced: boolean
   mayBePurged: boolean
 }

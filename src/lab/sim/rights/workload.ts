@@ -21,7 +21,7 @@ export class RightsWorkload implements Workload {
   readonly machines: FolderMachines
   readonly witness: Witness
   readonly #options: NonNullable<Shape['rights']>
-  /** A member to which nobody grants access. */
+  /** A member that is never granted access to the private folder. Only some runs have one. */
   #outsider: Peer | undefined
   #plainCount = 0
   #hasForgotten = false

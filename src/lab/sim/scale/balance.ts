@@ -12,7 +12,7 @@ import type { PeerId } from '../../../core/peer.ts'
 export interface Balance {
   members: number
   names: number
-  /** The mean number of records per member, and the ratio of the maximum to that mean. */
+  /** The mean number of records per member. `greatest` is the fullest member's number divided by the mean. */
   records: number
   greatest: number
   /** The fractions of all copies that move when one member joins or is lost. The optimum is 1/members. */
@@ -31,7 +31,7 @@ export function spreadNames(names: number): Uint32Array {
   return perPartition
 }
 
-/** Needs at least 2 members. Measures the join of the last one, and the loss of the first. */
+/** Measures a ring of at least 2 members, the join of its last member, and the loss of its first. */
 export function balanceOf(
   members: number,
   { perPartition, seed }: { perPartition: Uint32Array; seed: number },

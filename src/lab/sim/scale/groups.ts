@@ -39,9 +39,15 @@ export interface GroupsCost {
   replanCpuSeconds: number
   /** The ratio of the fullest member's load to the mean. */
   fullest: number
-  /** The lost member had `lostCopies`. `targets` members make `newCopies`, and the busiest makes `mostCopies`. */
+  /**
+   * The repair after the loss of a member with `lostCopies` copies. `targets` members make `newCopies` copies in total,
+   * the busiest of them `mostCopies`. They can fetch from `sources` members.
+   */
   repair: { lostCopies: number; newCopies: number; targets: number; sources: number; mostCopies: number }
-  /** Bytes per member and day: samples for its own audits, reads for the audits of others, and all other messages. */
+  /**
+   * Bytes per member and day: samples that it fetches to audit holders, blocks that it reads when it is audited, and
+   * its requests and their answers as a coordinator.
+   */
   audit: { sampledBytes: number; readBytes: number; messageBytes: number }
   recordBytes: number
   manifestBytes: number

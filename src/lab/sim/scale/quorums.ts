@@ -9,7 +9,10 @@ export interface Quorum {
 }
 
 export interface Outcome {
-  /** `possible`: the fraction of trials that reach both quorums. `fresh`: the fraction of those that read the write. */
+  /**
+   * `possible`: the fraction of trials that reach both quorums. `fresh`: the fraction of the possible trials in which
+   * the read returns the write.
+   */
   possible: number
   fresh: number
 }

@@ -7,7 +7,10 @@ import { numeral } from '../charts/frame.ts'
 import { lineChart } from '../charts/lines.ts'
 import type { SweepResult } from './run.ts'
 
-/** Formats a table of all results, and a summary of the last, the only one that continues after its first sweep. */
+/**
+ * Formats a table of all results, and a summary of the last result. Only the last run goes on after its first sweep (a
+ * pass that announces all CIDs).
+ */
 export function sweepLines(results: readonly SweepResult[]): string[] {
   const last = results.at(-1)!
   const rows = results.map(({ cids, servers, lookups, streams, firstSweepMs }) => [

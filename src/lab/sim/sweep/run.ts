@@ -40,7 +40,7 @@ export interface SweepResult {
   servers: number
   replaced: number
   seed: number
-  /** Counts for the first sweep, then for each later cycle. */
+  /** The numbers of DHT lookups and of opened streams: in the first sweep, then in each later cycle. */
   lookups: number[]
   streams: number[]
   /** Simulated time that the first sweep took. */
@@ -101,7 +101,7 @@ class SweepSimulation {
   readonly #self: PeerId
   readonly #sample: Uint8Array[] = []
   readonly #result: SweepResult
-  /** Statistics of the servers per sampled root, by hours since its last announcement. */
+  /** How many servers had a sampled root's provider record, by hours since the root's last announcement. */
   readonly #holders = new Map<number, { sum: number; count: number; least: number }>()
   readonly #emptyBytes: number
   #announcer: Announcer | undefined

@@ -1,5 +1,5 @@
 // Thousands of simulated DHT servers for an announcer, with churn and internet latencies. They store provider records
-// only for a sample of the keys, since those of a million roots would not fit in memory.
+// only for a sample of the keys, since the records of a million roots would not fit in memory.
 import { base58btc } from 'multiformats/bases/base58'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -16,7 +16,7 @@ import { LookupWorld } from '../lookup/world.ts'
 
 interface Server {
   peer: PeerId
-  /** The first 32 bits of its DHT position, which suffice to find the nearest servers. */
+  /** The first 32 bits of the server's DHT position, which suffice to find the nearest servers. */
   id: number
   /** By sampled key, the time of the last announcement to this server. */
   told: Map<string, number>
@@ -32,7 +32,7 @@ const recordLifeMs = 48 * 3_600_000
 export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProviders'> {
   readonly #clock: Clock
   readonly #random: Random
-  /** In the order of their ids. */
+  /** The current servers, sorted by `id`. */
   #servers: Server[] = []
   readonly #byPeer = new Map<PeerId, Server>()
   #population: Population
