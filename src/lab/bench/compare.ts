@@ -102,7 +102,7 @@ async function compareFetch(
       // Another program may time out on a busy machine. Drop it from the comparison and keep the other results.
       const seconds = await fetch(to).catch((error: unknown) => {
         if (values === own.values || signal.aborted) throw error
-        say(`a program failed and is left out of the remaining runs: ${sentenceOf(error)}`)
+        say(`one of the other programs failed and is left out of the comparison: ${sentenceOf(error)}`)
       })
       if (seconds !== undefined) values.push(units / seconds)
       else {

@@ -49,7 +49,7 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     const path = join(directory, `own-${run}`, 'large', '0', 'file')
     figures.moved.values.push(await potluck.movedBy(() => overwrite(path, sizeBytes), path.replace('/0/', '/1/')))
     if (!hasSyncthing) continue
-    say(`the same with ${other}`)
+    say(`repeating the measurements with ${other}`)
     await using scope = new AsyncDisposableStack()
     const pair = await syncthing(command, join(directory, `syncthing-${run}`), scope)
     await measure(pair, join(directory, `its-${run}`), { ...options, isSlow: true }, (name, value) =>

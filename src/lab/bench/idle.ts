@@ -26,12 +26,12 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   const { runs, periodMs, signal, say } = options
   if (!platform.hasLinuxCalls)
     throw new NodeError('REQUEST_INVALID', 'bench idle needs Linux, which counts the bytes that a process writes')
-  if (!(periodMs > 0)) throw new NodeError('REQUEST_INVALID', 'the period must be longer than zero')
+  if (!(periodMs > 0)) throw new NodeError('REQUEST_INVALID', '--period must be longer than zero')
   using stack = new DisposableStack()
   const machines = Array.from({ length: 3 }, () => stack.use(new Machine(signal)))
   await setUp(machines, options)
   const rest = (): Promise<void> => sleep(systemClock, periodMs, signal)
-  say('resting')
+  say('waiting one period for the peers to become idle')
   await rest()
   const periods: Usage[][] = []
   while (periods.length < runs) {
@@ -40,7 +40,7 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
   }
   const batches = await usageDuring(machines, async () => {
     for (let batch = 1; batch <= batchesPerDay; batch++) {
-      say(`idle: batch of checks ${batch} of ${batchesPerDay}`)
+      say(`idle: measuring a day's periodic checks, batch ${batch} of ${batchesPerDay}`)
       await Promise.all(machines.map((machine) => machine.ask({ do: 'skipToBatch' })))
       await rest()
     }

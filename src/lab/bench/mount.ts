@@ -21,7 +21,10 @@ export async function benchMount(options: BenchOptions & { rows?: string[] | und
   const { rows = Object.keys(all), directory, sizeBytes, say } = options
   const unknown = rows.find((row) => !Object.hasOwn(all, row))
   if (unknown !== undefined)
-    throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${Object.keys(all).join(', ')}`)
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `unknown scenario '${unknown}' in --rows; choose from ${Object.keys(all).join(', ')}`,
+    )
   if (!platform.hasLinuxCalls) throw new NodeError('REQUEST_INVALID', "'bench mount' needs Linux")
   const rclone = await findProgram(process.env.RCLONE, 'rclone')
   if (!rclone) say('rclone is not installed; to compare with it, put rclone on the PATH, or set RCLONE')

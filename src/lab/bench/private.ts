@@ -77,7 +77,7 @@ async function measure({ source, work, files, isPrivate, signal }: Run): Promise
   const startedMs = systemClock.monotonicMs()
   await writer.ask({ do: 'share', path: source, isPrivate })
   const open = () => reader.ask({ do: 'open', path: join(work, 'copy') }).then(() => undefined, String)
-  await waitFor('the folder to be known', open, { ...waiting, everyMs: 20 })
+  await waitFor('the second peer to open the folder', open, { ...waiting, everyMs: 20 })
   const lacking = async () => ((await filesIn(join(work, 'copy'))).length >= files ? undefined : 'files are missing')
   await waitFor('the first copy', lacking, { ...waiting, everyMs: files > 1_000 ? 250 : 25 })
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000

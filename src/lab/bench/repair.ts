@@ -79,7 +79,7 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: reads, sizeBytes })
   const fetched: number[] = []
   for (const cid of cids) fetched.push((await cluster.ask('d', { do: 'fetch', cid })).seconds!)
-  say('a member is killed')
+  say('killing one member, to time the repair of its copies')
   const before = await cluster.look()
   const lost = requireHolder(before, 'c')
   before.delete('c')
@@ -92,7 +92,7 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
   const after = await cluster.look()
   await cluster.confirm(pins)
   say(
-    `pins held: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`,
+    `pins held by each member, before and after the repair: ${Array.from(after, ([name, { pins }]) => `${name} ${before.get(name)!.pins} to ${pins}`).join(', ')}`,
   )
   for (const [name, { bytesReceived }] of after)
     say(`${name} received ${formatSize(bytesReceived - before.get(name)!.bytesReceived)}`)
@@ -108,7 +108,7 @@ async function measureRepair(cluster: RepairCluster, options: RepairOptions, fig
 
 async function measureReading(cluster: RepairCluster, options: RepairOptions, figures: Figures): Promise<void> {
   const { sizeBytes, budget, say } = options
-  say(`repair gets a budget of ${formatSize(budget)}/s`)
+  say(`limiting each member's repair rate to ${formatSize(budget)}/s`)
   await cluster.reopen(budget)
   const readers = ['b', 'd'] as const
   const { cids = [] } = await cluster.ask('a', { do: 'serve', files: 2 * readers.length * reads, sizeBytes })
@@ -123,7 +123,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
     return seconds
   }
   const alone = await readAll()
-  say('another member is killed')
+  say('killing a second member, to time reads during the repair')
   const before = await cluster.look()
   requireHolder(before, 'e')
   cluster.kill('e')
@@ -133,7 +133,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
   )
   const duringRepair = await readAll()
   if (isReplicated(await cluster.look(), options.pins))
-    throw new Error('the repair finished before the reads did; pin more data, or use a smaller repair budget')
+    throw new Error('the repair finished before the reads did; pin more data, or use a smaller --budget')
   for (const [name, figure, loss] of [
     ['b', figures.serving, figures.servingLoss],
     ['d', figures.repairing, figures.repairingLoss],
@@ -146,7 +146,7 @@ async function measureReading(cluster: RepairCluster, options: RepairOptions, fi
 
 function requireHolder(counters: ReadonlyMap<Name, ReplicaCounters>, name: Name): ReplicaCounters {
   const look = counters.get(name)!
-  if (look.pins === 0) throw new Error('the member to be killed holds nothing; use more pins')
+  if (look.pins === 0) throw new Error('the member that the benchmark would kill holds no pins; use a higher --pins')
   return look
 }
 
@@ -176,7 +176,7 @@ async function measurePlanning({
     const round: Figure = { what: `a round of a driver after it, messages and records included`, unit: 's', values: [] }
     const heap: Figure = { what: `memory of ${of}`, unit: 'MB', values: [] }
     for (let run = 0; run < runs; run++) {
-      say(`planning for ${members} members, run ${run + 1} of ${runs}`)
+      say(`timing the planning of a repair for ${members} members, run ${run + 1} of ${runs}`)
       using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', signal)
       const answer = await planner.ask({ pins: plannedPins, members })
       planning.values.push(answer.planSeconds)
@@ -208,7 +208,7 @@ class RepairCluster implements Disposable {
     const line = await this.#open(first, 0)
     await Promise.all(others.map((name) => this.#open(name, 0, { line })))
     await this.#gather()
-    say(`adding ${pins} pins of ${formatSize(pinnedBytes)}`)
+    say(`adding ${pins} pins, ${formatSize(pinnedBytes)} in total`)
     using giver: MemberRole = new Role('repair-role', this.#signal)
     const common = { zone: 'elsewhere', capacity: 0, bytesPerSecond: 0, graceMs: this.#graceMs }
     await giver.ask({ do: 'open', home: join(this.directory, 'giver'), line, ...common })
@@ -254,7 +254,9 @@ class RepairCluster implements Disposable {
   async confirm(pins: number): Promise<void> {
     const listed = await this.ask('a', { do: 'list' })
     if (listed.pins !== pins || listed.copies! < copies)
-      throw new Error(`of ${pins} pins ${listed.pins} are listed, and one has ${listed.copies} copies`)
+      throw new Error(
+        `expected ${pins} pins with ${copies} copies each; pins listed: ${listed.pins}, lowest number of copies: ${listed.copies}`,
+      )
   }
 
   [Symbol.dispose](): void {

@@ -40,9 +40,9 @@ export async function benchS3(options: S3Options): Promise<BenchResult> {
   const { rows = usualRows } = options
   const unknown = rows.find((row) => !allRows.includes(row))
   if (unknown !== undefined)
-    throw new NodeError('REQUEST_INVALID', `there is no row '${unknown}'; there are ${allRows.join(', ')}`)
+    throw new NodeError('REQUEST_INVALID', `unknown scenario '${unknown}' in --rows; choose from ${allRows.join(', ')}`)
   if (rows.includes('rclone') && !(await findProgram('rclone')))
-    throw new NodeError('REQUEST_INVALID', "the row 'rclone' needs rclone on the PATH")
+    throw new NodeError('REQUEST_INVALID', "rclone is not on the PATH; install it, or remove 'rclone' from --rows")
   const figures = rows.some((row) => row !== 'listing') ? await compareClusters(options) : []
   if (rows.includes('listing')) figures.push(await measureListing(options))
   return { bench: 's3', figures }
@@ -61,7 +61,7 @@ async function compareClusters(options: S3Options): Promise<Figure[]> {
         contender.runs.push(await measure(options, cluster))
       } catch (error) {
         if (contender === own || signal.aborted) throw error
-        say(`${contender.what} is left out: ${sentenceOf(error)}`)
+        say(`${contender.what} failed and is left out of the comparison: ${sentenceOf(error)}`)
         others.delete(contender)
       }
   }
@@ -165,7 +165,7 @@ async function pageMs({ directory, runs, files, signal, say }: BenchOptions, obj
     const target = `/${benchBucket}?list-type=2&max-keys=${keys}&start-after=${encodeURIComponent(after)}`
     return 1_000 * (await secondsOf(() => client.send('GET', target)))
   }
-  say(`the first page, which builds the index, took ${Math.round(await page(0))} ms`)
+  say(`the first page of the bucket listing, which builds the index, took ${Math.round(await page(0))} ms`)
   const medians: number[] = []
   for (let run = 0; run <= runs; run++) {
     const times: number[] = []

@@ -134,7 +134,9 @@ class Swarm {
       const asks = Math.max(5, (asksPerSecond * lengthMs) / 1_000)
       const round = { announce: Math.round(asks * 0.2), find: Math.round(asks * 0.6), closest: Math.round(asks * 0.2) }
       outcomes.push(...(await this.#round({ durationMs: lengthMs, kills, starts: kills, asks: round })))
-      say(`${name}: ${Math.round((systemClock.monotonicMs() - startedMs) / 1_000)} s, ${outcomes.length} steps`)
+      say(
+        `phase '${name}': ${Math.round((systemClock.monotonicMs() - startedMs) / 1_000)} s elapsed, ${outcomes.length} operations done`,
+      )
     }
     return await this.#endPhase(name, startedMs, outcomes)
   }

@@ -30,9 +30,9 @@ type Note = (what: string, unit: Figure['unit'], value: number) => void
 export async function benchWork({ rows = kinds, ...options }: WorkOptions): Promise<BenchResult> {
   if (!platform.hasLinuxCalls)
     throw new NodeError('REQUEST_INVALID', 'bench work needs Linux, which counts the bytes that a process writes')
-  if (!(options.periodMs > 0)) throw new NodeError('REQUEST_INVALID', 'the period must be longer than zero')
+  if (!(options.periodMs > 0)) throw new NodeError('REQUEST_INVALID', '--period must be longer than zero')
   if (rows.some((row) => !kinds.includes(row)))
-    throw new NodeError('REQUEST_INVALID', `the rows of bench work are ${kinds.join(', ')}`)
+    throw new NodeError('REQUEST_INVALID', `unknown scenario in --rows; choose from ${kinds.join(', ')}`)
   const figures = new Map<string, Figure>()
   for (const kind of new Set(rows))
     await measure(kind, { ...options, directory: join(options.directory, kind) }, (what, unit, value) => {

@@ -73,7 +73,7 @@ export async function runSeeds<R extends Outcome>(options: SeedsOptions<R>): Pro
     if (result.findings.length > 0) reportFailure(report, result, options)
     if (nowMs - saidMs < progressEveryMs) continue
     saidMs = nowMs
-    say(`${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
+    say(`ran ${report.seeds} of ${seeds} seeds, ${report.failures.length} failed`)
   }
   return report
 }
@@ -98,7 +98,7 @@ function reportFailure<R extends Outcome>(
   report.failures.push({ seed: result.seed, findings: result.findings, replay })
   const lines = report.failures.length === 1 ? [...storyOf(result), ...(seeds === 1 ? result.log : [])] : headOf(result)
   for (const line of lines) say(line)
-  say(`seed ${result.seed} failed; again with: ${replay}`)
+  say(`seed ${result.seed} failed; run it again with: ${replay}`)
 }
 
 function headOf({ findings }: Outcome): string[] {

@@ -80,7 +80,7 @@ export async function simulateMembers(
     const startMs = systemClock.monotonicMs()
     const point = await measure(start, members, { seed, gauge, signal })
     points.push({ ...point, seconds: (systemClock.monotonicMs() - startMs) / 1000 })
-    say(`${members} members: ${Math.round(point.bytesPerSecond)} B/s each`)
+    say(`${members} members: an idle member sends ${Math.round(point.bytesPerSecond)} B/s on average`)
   }
   return points
 }

@@ -57,7 +57,7 @@ export async function measureDeepPath(options: RowOptions): Promise<Measurement[
   while (costs.length < edits) {
     const file = `${costs.length}/${'d/'.repeat(levels - 1)}file`
     const missing = async (): Promise<string | undefined> =>
-      existsSync(join(roots[0]!, file)) ? undefined : 'it is not on the disk'
+      existsSync(join(roots[0]!, file)) ? undefined : 'its file has not been written to the disk'
     const [usage] = await usageDuring(machines, async () => {
       await machines[0]!.ask({ do: 'put', file })
       await waitFor('the deep path', missing, { everyMs: 100, forMs: setUpMs, signal })

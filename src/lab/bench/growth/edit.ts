@@ -44,7 +44,7 @@ export async function measureEdit(options: RowOptions): Promise<Measurement[]> {
   say(`making ${conflicts} conflicts`)
   await makeConflicts(cluster, options)
   await waitUntilSafe(cluster, files + 2 * conflicts, signal)
-  say('editing beside the conflicts')
+  say('editing again, now that the folder has conflicts')
   return [firstCopy, ...plain, ...(await measureEdits('edit beside conflicts', cluster, options))]
 }
 
@@ -58,7 +58,7 @@ export async function share({ machines, roots }: Cluster, { directory, isPrivate
   for (let at = 1; at < machines.length; at++) {
     await mkdir(roots[at]!)
     const open = () => machines[at]!.ask({ do: 'open', path: roots[at]! }).then(() => undefined, String)
-    await waitFor('the folder to be known', open, { everyMs: 500, forMs: editMs, signal })
+    await waitFor('another peer to open the folder', open, { everyMs: 500, forMs: editMs, signal })
   }
 }
 

@@ -81,8 +81,10 @@ function plan({ files, sizeBytes, rows: named = Object.keys(rows), scales = allS
   const refuse = (why: string) => new NodeError('REQUEST_INVALID', why)
   if (!platform.hasLinuxCalls) throw refuse('bench growth needs Linux, which counts the bytes that a process reads')
   const unknown = named.find((row) => !Object.hasOwn(rows, row))
-  if (unknown !== undefined) throw refuse(`there is no row '${unknown}'; there are ${Object.keys(rows).join(', ')}`)
-  if (!scales.every((scale) => allScales.includes(scale))) throw refuse(`the scales are ${allScales.join(', ')}`)
+  if (unknown !== undefined)
+    throw refuse(`unknown scenario '${unknown}' in --rows; choose from ${Object.keys(rows).join(', ')}`)
+  if (!scales.every((scale) => allScales.includes(scale)))
+    throw refuse(`unsupported value in --scales; choose from ${allScales.join(', ')}`)
   const fileBytes = Math.floor(sizeBytes / files)
   if (fileBytes < 16 || fileBytes > 1 << 30) throw refuse('--size divided by --files must be from 16 bytes to 1GiB')
   const sizes = allScales

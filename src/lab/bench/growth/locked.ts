@@ -26,7 +26,7 @@ export async function measureLocked(options: RowOptions): Promise<Measurement[]>
   }
   say(`storing ${files} locked versions`)
   await writer.ask({ do: 'fillLocked', count: files })
-  say('writing beside them')
+  say('measuring writes to the bucket with the locked versions')
   for (const machine of machines) await machine.ask({ do: 'gc' })
   const write = async (count: number): Promise<void> => {
     for (let at = 0; at < count; at++) await writer.ask({ do: 'putLocked' })

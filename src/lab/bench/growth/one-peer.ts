@@ -30,7 +30,8 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   await machine.ask({ do: 'start', home: join(directory, 'home') })
   const digests = [await digestOf(path)]
   const secondsUntilServed = async (beforeRead: () => Promise<void>) => {
-    const check = ({ digest }: { digest?: string }) => (digests.includes(digest!) ? undefined : 'it has other content')
+    const check = ({ digest }: { digest?: string }) =>
+      digests.includes(digest!) ? undefined : 'the peer serves other content'
     const obstacle = () => beforeRead().then(() => machine.ask({ do: 'read', file }).then(check, String))
     await waitFor(`${file} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
     return seconds()

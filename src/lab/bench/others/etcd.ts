@@ -37,7 +37,7 @@ export async function startEtcd(command: string, directory: string): Promise<Oth
       success: [{ requestPut }],
     }
     if (!JSON.parse(await put(`${members[0]!.client}/v3/kv/txn`, agent, body)).succeeded)
-      throw new Error('etcd: the comparison failed')
+      throw new Error('etcd refused a compare-and-set: the key does not have the expected version')
   }
   await until('etcd has a leader', () => write('first', new Uint8Array(1)).then(() => true))
   return { write, swap, [Symbol.asyncDispose]: () => scope.disposeAsync() }
@@ -50,7 +50,7 @@ function put(url: string, agent: Agent, body: object): Promise<string> {
       answer.on('data', (chunk: Buffer) => chunks.push(chunk))
       answer.on('error', reject)
       answer.on('end', () =>
-        answer.statusCode === 200 ? resolve(chunks.join('')) : reject(new Error(`etcd: ${answer.statusCode}`)),
+        answer.statusCode === 200 ? resolve(chunks.join('')) : reject(new Error(`etcd: HTTP ${answer.statusCode}`)),
       )
     })
     asking.on('error', reject)

@@ -83,7 +83,7 @@ export async function freePort(): Promise<number> {
     await once(server.close(), 'close')
     return port
   }
-  throw new Error(`all ${ports.count} ports from ${ports.first} are in use`)
+  throw new Error(`no TCP port is available from ${ports.first} to ${ports.first + ports.count - 1}`)
 }
 
 /** Polls until the condition is true; a rejection counts as false. Throws after `forMs`. */

@@ -83,7 +83,7 @@ export function checkSizes({ sizes, freeBytes }: Pick<LookupOptions, 'sizes' | '
     if (size * bytesPerNode > freeBytes)
       throw new NodeError(
         'REQUEST_INVALID',
-        `${count(size)} nodes take ${formatSize(size * bytesPerNode)} of memory, and this machine has ${formatSize(freeBytes)} free`,
+        `${count(size)} nodes take ${formatSize(size * bytesPerNode)} of memory, and this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`,
       )
   }
 }
@@ -101,7 +101,7 @@ export async function simulateLookups(options: LookupOptions): Promise<LookupRow
         await sleep(systemClock, 0, signal)
         const row = { ...measure(world, method, { seed, messagesPerRow }), expectedHops: expected(size) }
         rows.push(row)
-        say(`${count(size)} nodes, ${method.name}: ${count(row.hops.median)} steps`)
+        say(`${count(size)} nodes, ${method.name}, median steps per lookup: ${count(row.hops.median)}`)
       }
     }
   }

@@ -78,7 +78,10 @@ export function checkRoom({ cids, servers }: Pick<SweepOptions, 'cids' | 'server
   ]
   for (const [what, needed, free] of parts)
     if (needed > free)
-      throw new NodeError('REQUEST_INVALID', `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free`)
+      throw new NodeError(
+        'REQUEST_INVALID',
+        `${what} need ${formatSize(needed)}, but only ${formatSize(free)} is free; simulate fewer`,
+      )
 }
 
 export async function simulateSweep(options: SweepOptions): Promise<SweepResult> {
@@ -135,7 +138,7 @@ class SweepSimulation {
       const cids = Array.from({ length: Math.min(addedAtOnce, count - added) }, () => this.#newCid())
       await Promise.all(cids.map((cid) => announcer.announce(cid)))
     }
-    this.#options.say(`${count.toLocaleString('en')} roots are waiting to be announced`)
+    this.#options.say(`${count.toLocaleString('en')} CIDs are waiting to be announced`)
   }
 
   /** Runs the first sweep, and restarts the announcer halfway through. */
@@ -152,7 +155,7 @@ class SweepSimulation {
     this.#result.firstSweepMs = this.#time.nowMs - startedMs
     this.#result.memoryBytesPerCid = Math.max(0, this.#options.memoryBytes() - this.#emptyBytes) / cids
     this.#count()
-    this.#options.say(`all roots are announced, with ${this.#result.lookups[0]} lookups`)
+    this.#options.say(`the first pass of announcements took ${this.#result.lookups[0]} lookups`)
   }
 
   /** Runs one cycle, during which servers are gradually replaced. */
@@ -167,7 +170,7 @@ class SweepSimulation {
       if (passedMs % (4 * hourMs) === 0) await this.#announceNewRoot()
     }
     this.#count()
-    say(`a cycle took ${this.#result.lookups.at(-1)} lookups`)
+    say(`one cycle of repeated announcements took ${this.#result.lookups.at(-1)} lookups`)
   }
 
   async end(): Promise<SweepResult> {
