@@ -1,4 +1,4 @@
-// Operations on the service that starts this peer automatically. None of them starts or stops a process, so a running
+// Operations on the service that starts this peer automatically. None of them starts or stops a peer, so a running
 // peer keeps running and no second one appears.
 import { operation } from './operation.ts'
 import { either, flag, list, object, optional, record, type Schema, type TypeOf, text, word } from './schema.ts'

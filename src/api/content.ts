@@ -1,5 +1,5 @@
 // Operations on content: adding, reading, finding, and importing or exporting CAR files. A REF identifies the content.
-// Reads fetch missing blocks from other peers, and always verify the data.
+// Reads fetch missing blocks from other peers, and verify them against their CIDs.
 import { limits } from '../core/limits.ts'
 import type { FoundVia, PeerId } from '../core/peer.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'

@@ -1,4 +1,4 @@
-// The operation that creates a login link for the web page: for the owner's browser on this machine, or to pair a
+// The operation that creates a login link for the web page: for the user's browser on this machine, or to pair a
 // device on the local network.
 import { type OptionsOf, operation } from './operation.ts'
 import { flag, list, nullable, type ObjectOf, object, optional, quantity, text, word } from './schema.ts'

@@ -1,4 +1,4 @@
-// Operations that manage the readers of private folders and recover such folders. Those that give access require a
+// Operations that manage the readers of private folders and recover such folders. All but `hidden` require a
 // token with the `manage` permission.
 
 import type { PeerId } from '../core/peer.ts'

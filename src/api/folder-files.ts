@@ -1,4 +1,4 @@
-// Operations on the files of a folder. They need no local directory.
+// Operations on the files of a folder, which need no local directory, and `places`, which browses the local disk.
 import { limits } from '../core/limits.ts'
 import { operation, positional } from './operation.ts'
 import { bytes, count, flag, integer, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'

@@ -1,4 +1,4 @@
-// Declares the operation that merges two folders, for example after a join has renamed one because their names
+// Declares the operation that merges two folders, for example after a join has renamed one of them because their names
 // collided. src/peer/operations/folders/merge.ts implements it.
 import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'

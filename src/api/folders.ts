@@ -1,5 +1,5 @@
-// Operations on synchronized folders. A folder has the same files on every machine that has it open, and keeps their
-// earlier versions.
+// Operations on synchronized folders. A folder synchronizes its files among the machines that have it open, and keeps
+// their earlier versions.
 
 import type { PeerId } from '../core/peer.ts'
 import { accessOperations, readers } from './folder-access.ts'

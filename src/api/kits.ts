@@ -1,5 +1,5 @@
-// Operations on recovery kits. A kit is one key that restores all private folders that its creating machine can read.
-// All operations but `list` require a token with the `manage` permission.
+// Operations on recovery kits. A kit is one key that restores all private folders that can be read on the machine that
+// created the kit. All operations but `list` require a token with the `manage` permission.
 
 import type { PeerId } from '../core/peer.ts'
 import { finding } from './findings.ts'

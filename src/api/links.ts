@@ -1,4 +1,4 @@
-// Operations on links: URLs that show a file or a folder to people without potluck, or let them upload files. A link
+// Operations on links: URLs that show a file or a directory to people without potluck, or let them upload files. A link
 // allows reading or uploading, never both.
 import { byRef } from './content.ts'
 import { operation, positional } from './operation.ts'

@@ -1,4 +1,5 @@
-// Operations on names: values that all members keep and agree on, and IPNS names, which everybody in the network can resolve.
+// Operations on names: small values that the cluster replicates, and IPNS names, which everybody in the network can
+// resolve.
 import { byRef } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'

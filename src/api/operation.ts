@@ -79,7 +79,7 @@ export type Method<O> =
     ? (...given: [...first: First, options?: ObjectOf<F> & LongOptions]) => Answer<R, G>
     : never
 
-/** The methods of a table of operations; a group of operations is an object with methods. */
+/** The methods of a table of operations; a nested table becomes a nested object. */
 export type Methods<T> = {
   readonly [K in keyof T]: T[K] extends { readonly path: string } ? Method<T[K]> : Methods<T[K]>
 }
@@ -93,7 +93,7 @@ export interface NamedOperation {
   readonly operation: Operation
 }
 
-/** Lists all operations of a table, including those in nested groups. */
+/** Lists all operations of a table, including those in nested tables. */
 export function listOperations(table: object, above: readonly string[] = []): NamedOperation[] {
   return Object.entries(table).flatMap(([key, entry]: [string, object]) => {
     const name = [...above, key]

@@ -1,5 +1,5 @@
 // Operations on pins and on the store. A pin is content that the cluster has been asked to keep. Garbage collection
-// eventually deletes the blocks that no pin needs.
+// eventually deletes the blocks that no pin, folder or running operation needs.
 import type { PeerId } from '../core/peer.ts'
 import { byRef, keeping } from './content.ts'
 import { type OptionsOf, operation } from './operation.ts'

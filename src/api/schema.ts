@@ -78,8 +78,8 @@ export function mayBeOmitted(value: Schema): boolean {
 }
 
 /**
- * Whether an HTTP request may omit the value. A path is always required: its default would be the peer's working
- * directory, which means nothing to the client.
+ * Whether an HTTP request may omit the value. A `path()` is required even if marked optional: its default would be the
+ * peer's working directory, which means nothing to the client.
  */
 function isOptional(value: Schema): boolean {
   return optionals.has(value) && value.format !== absolutePath

@@ -1,4 +1,5 @@
-// Setting a machine up in one call. It composes `config`, `disk/add`, `join`, `folder/share` and `service/install`.
+// The operation that sets a machine up in one call. It composes `config`, `disk/add`, `join`, `folder/share` and
+// `service/install`.
 import { installedService } from './autostart.ts'
 import { joined } from './cluster.ts'
 import { type OptionsOf, operation } from './operation.ts'

@@ -1,6 +1,7 @@
-// Access control for the gateway. Content of an open network is public. A private network serves only this machine, and
-// no web page but the gateway's own: another site must not learn what the cluster stores by fetching or embedding it.
-// Host names other than loopback are refused, which prevents DNS rebinding. Pure.
+// Access control for the gateway. Content of an open network is public. In a private network the gateway serves content
+// (apart from links) only to this machine, and to no web page but the gateway's own: another site must not learn what
+// the cluster stores by fetching or embedding it. Such a gateway also refuses host names other than loopback, which
+// prevents DNS rebinding. Pure.
 import type { Kind } from './request.ts'
 
 export interface Requester {

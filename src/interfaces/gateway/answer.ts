@@ -45,7 +45,7 @@ export interface PendingRequest {
   send(reply: Reply): Promise<void>
 }
 
-/** Throws Refused, and whatever reading throws. */
+/** Throws Refused, and passes on errors from reading the content. */
 export async function answer(
   deps: AnswerDeps & GatewayCaches,
   options: AnswerOptions,

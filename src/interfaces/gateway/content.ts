@@ -30,7 +30,7 @@ import {
 import { mediaTypes } from './request.ts'
 import { siteReply } from './site.ts'
 
-/** Throws Refused, and what resolving and reading throw. */
+/** Throws Refused, and passes on errors from resolving the path and reading blocks. */
 export async function replyTo(given: RequestContext, ref: Ref): Promise<Reply> {
   const reader = onlyCached(given) ? { ...given, content: localOnlyReader(given) } : given
   const passed: Block[] = []
@@ -152,7 +152,7 @@ async function fileAt(reader: RequestContext, ref: Ref): Promise<Reply> {
   return await fileReply(reader, found, found, ref.path.at(-1) ?? '')
 }
 
-/** `found` is the target of the path: `file` itself, or the directory whose index.html it is. */
+/** `found` is the target of the path: `file` itself, or the directory that has `file` as its index.html. */
 async function fileReply(reader: RequestContext, found: Resolved, file: Resolved, name: string): Promise<Reply> {
   const { signal, asked } = reader
   const node = unixfsOf(file.block)
@@ -235,7 +235,10 @@ async function indexOf({ content, signal }: RequestContext, { cid }: Resolved): 
   }
 }
 
-/** Lists a directory without fetching a block per entry. Entries that are not local get the size in their link. */
+/**
+ * Lists a directory without fetching a block per entry. An entry whose block is not local gets the size that the
+ * directory's block states for it.
+ */
 export async function* entriesOf(
   { content, isHere, signal }: Pick<RequestContext, 'content' | 'isHere' | 'signal'>,
   folder: Block,

@@ -1,4 +1,5 @@
-// Renders a JSON or CBOR block as an HTML page: its content as readable JSON, and a list of the CIDs it links to.
+// Renders a JSON or CBOR block as an HTML page: its content as readable JSON (unless it is large or plain CBOR), and a
+// list of the CIDs it links to.
 
 import type { Resolved } from '../../content/files/read/resolve.ts'
 import { jsonTextOf, linksOf } from '../../content/files/unixfs/links.ts'

@@ -1,5 +1,6 @@
 // Serves JSON, CBOR, DAG-JSON and DAG-CBOR blocks. They are never converted, because the result could not be verified
-// against the CID. Browsers get an HTML page. Format: https://specs.ipfs.tech/http-gateways/path-gateway/
+// against the CID. Browsers get an HTML page, except for plain JSON. Format:
+// https://specs.ipfs.tech/http-gateways/path-gateway/
 
 import type { Resolved } from '../../content/files/read/resolve.ts'
 import { codecs } from '../../core/block.ts'

@@ -10,7 +10,7 @@ export interface PageEntry {
   name: string
   cid: string
   isFolder: boolean
-  /** Undefined for folders. */
+  /** Undefined for directories. */
   sizeBytes: number | undefined
 }
 
@@ -20,7 +20,7 @@ export interface FolderPage {
   above: string
   /** The breadcrumbs: the root CID or name, then each directory down to this one. */
   way: { name: string; href: string }[]
-  /** The address of this folder, without a slash at its end. */
+  /** The URL of this directory, without a slash at its end. */
   base: string
   /** Returns the HTML attributes of a link to an entry's own CID. If absent, the page has no such links. */
   contentLink?: (entry: PageEntry) => string

@@ -1,4 +1,4 @@
-// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+// The limits and durations that only the gateway uses. Shared ones are in src/core.
 
 const KiB = 1024
 
@@ -34,14 +34,14 @@ export const gatewayLimits = {
   linkFormBytesMax: 8 * KiB,
   /** Bytes of a text file that a link's page shows as a preview. */
   linkTextBytes: 256 * KiB,
-  /** Entries of a folder that a link sorts and shows as a gallery. They are held in memory; a larger folder is a plain list. */
+  /** The most entries that a link's page sorts in memory for a gallery. A larger directory is an unsorted list. */
   linkEntriesSorted: 100_000,
 
   /** The largest JSON or CBOR block whose content is shown on its HTML page. */
   dataPageBytes: 256 * KiB,
   /** Links listed on the HTML page of a JSON or CBOR block. */
   dataPageLinks: 1_000,
-  /** The file `_redirects` of a web site: its specification's limit. */
+  /** The maximum size of a web site's `_redirects` file, as the specification sets it. */
   redirectsBytes: 64 * KiB,
 } as const
 

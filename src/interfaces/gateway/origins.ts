@@ -1,6 +1,6 @@
-// The subdomain gateway. Each root gets its own browser origin, `CID.ipfs.localhost` or a configured DNSLink host, so
-// that scripts of one site cannot access another. Path requests to `localhost` are redirected to the subdomain, except
-// for verifiable formats (raw, CAR, IPNS record), which run no scripts. Pure. Format:
+// The subdomain gateway. Each root CID or IPNS name gets its own browser origin, `CID.ipfs.localhost` or a configured
+// DNSLink host, so that scripts of one site cannot access another. Path requests to `localhost` are redirected to the
+// subdomain, except for verifiable formats (raw, CAR, IPNS record), which run no scripts. Pure. Format:
 // https://specs.ipfs.tech/http-gateways/subdomain-gateway/
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'

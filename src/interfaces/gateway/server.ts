@@ -139,7 +139,10 @@ function listening(server: Server): Parameters<typeof listen>[0] {
   return { server, listen: open }
 }
 
-/** Drops a connection whose request body is late. The result lifts that limit until the answer has been sent. */
+/**
+ * Drops a connection whose request body is late. Returns a function that lifts the time limit until the answer has been
+ * sent.
+ */
 function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
   const { headers, socket } = request
   if (headers['transfer-encoding'] === undefined && !Number(headers['content-length'])) return () => {}

@@ -1,6 +1,6 @@
 // Runs API operations and sends their results as JSON, as NDJSON with progress, or as bytes. A failure before the first
-// byte sets the HTTP status. A later one becomes the last line, a trailer if the client accepts trailers, or a broken
-// connection, so a truncated response never looks complete.
+// byte sets the HTTP status. A later failure becomes the last line, a trailer if the client accepts trailers, or a
+// broken connection, so a truncated response never looks complete.
 
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -68,7 +68,7 @@ export function serveOperations(
       const give = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
       await give({ request, reply, signal: gone.signal, run })
     } finally {
-      // Otherwise a client that is still sending its body would block forever.
+      // Discard the rest of the body, or a client that is still sending would block forever.
       dropBody(request.raw)
     }
     return reply
@@ -150,7 +150,7 @@ async function* documentOf(answer: ReturnType<Run>): AsyncGenerator<string> {
   yield `${piece}]`
 }
 
-/** Commits to status 200 before the operation runs, so that every failure is reported as a line. */
+/** Sets status 200 before the operation runs, so that any failure of the operation becomes an NDJSON line. */
 function sendLinesAtOnce(asked: OperationCall): Promise<void> {
   asked.reply.hijack().raw.writeHead(200, { 'content-type': 'application/x-ndjson' })
   return sendLines(asked)

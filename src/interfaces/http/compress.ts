@@ -10,7 +10,7 @@ export function acceptsGzip(headers: Record<string, string | string[] | undefine
   return /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/.test(String(headers['accept-encoding']))
 }
 
-/** Reads `pieces` only as the result is read, and throws what they throw. */
+/** Compresses `pieces` at the pace of the consumer, and passes on their errors. */
 export async function* gzipped(pieces: AsyncIterable<string>): AsyncGenerator<Uint8Array> {
   yield* pipeline(Readable.from(pieces), createGzip(), () => {})
 }

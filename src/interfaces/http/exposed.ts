@@ -1,5 +1,5 @@
-// A listener that other machines may reach with an access key: plain HTTP on loopback, and TLS anywhere else unless the user has
-// waived that. It also limits failed logins.
+// A listener that other machines may reach with an access key. It uses TLS if a certificate is configured. Plain HTTP
+// is allowed only on loopback, or if the user has set `insecure`. This file also has the limiter for failed logins.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import type { Clock } from '../../base/clock.ts'
@@ -35,7 +35,7 @@ export interface Exposed extends AsyncDisposable {
 export interface ExposedOptions {
   /** HOST:PORT */
   address: string
-  /** For messages: `S3` and `--s3`. */
+  /** The protocol's name and the flag that sets its address, for messages: for example `S3` and `--s3`. */
   what: string
   flag: string
   settings: Pick<Config, 'tls.cert' | 'tls.key' | 'insecure'>
@@ -43,7 +43,10 @@ export interface ExposedOptions {
   log: Log
 }
 
-/** It must never throw or reject. With `Expect: 100-continue` it has to call `writeContinue` before it reads the body. */
+/**
+ * A request handler must never throw or reject. With `Expect: 100-continue` it has to call `writeContinue` before it
+ * reads the body.
+ */
 export type Handler = (request: IncomingMessage, response: ServerResponse) => void
 
 /** Throws CONFIG_INVALID and API_FAILED. */

@@ -1,5 +1,6 @@
-// `GET /file/FOLDER/PATH`: the content of folders for browsers, on the page's own port. The listener decides who is admitted, and
-// `peerFor` what they may read. Users' files share the page's origin here, so only types that cannot run a script escape the sandbox.
+// `GET /file/FOLDER/PATH`: the content of folders for browsers, on the page's own port. The listener authenticates the
+// client, and `peerFor` limits what the client may read. Users' files share the page's origin here, so only types that
+// cannot run a script escape the sandbox.
 import type { OutgoingHttpHeaders } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { PeerFolders } from '../../api/operations.ts'

@@ -7,7 +7,7 @@ import type { Rpc } from '../../peer/kubo/rpc.ts'
 export interface ForeignCall extends RpcContext {
   request: IncomingMessage
   response: ServerResponse
-  /** Below the protocol's root. */
+  /** The URL path after `/api/v0` or `/pins`. */
   path: string
   query: URLSearchParams
   rpc: Rpc
@@ -42,7 +42,10 @@ export async function readAll(pieces: AsyncIterable<Uint8Array>, bytesMax: numbe
   return Buffer.concat(all)
 }
 
-/** Reads the body. Stopping early leaves the connection open for the answer. Throws CLIENT_GONE if it breaks. */
+/**
+ * Reads the body. Stopping early leaves the connection open for the answer. Throws CLIENT_GONE if the connection
+ * breaks.
+ */
 export async function* bodyOf(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
     yield* request.iterator({ destroyOnReturn: false })

@@ -1,5 +1,6 @@
-// Decides from Host and Origin what a request to the API port is for. No other web site may reach the API through a browser, nor
-// through a DNS name that points at this machine, so every name but loopback must be configured. Pure.
+// Decides from Host and Origin whether a request to the API port is local, proxied, for links, or refused. No other web
+// site may reach the API through a browser, nor through a DNS name that points at this machine, so every name but
+// loopback must be configured. Pure.
 import type { IncomingHttpHeaders } from 'node:http'
 import type { WebConfig } from '../../peer/home/config-web.ts'
 
@@ -9,7 +10,7 @@ export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
 export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: string }
 
 const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
-/** Browsers resolve this to loopback, which gives links an origin of their own on a forwarded port. */
+/** Browsers resolve `links.localhost` to loopback, which gives links an origin of their own on a forwarded port. */
 const localLinksHost = /^links\.localhost(:\d+)?$/
 const forwarding = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'via']
 

@@ -27,7 +27,7 @@ export class Logins {
         'TOKEN_INVALID',
         "send the secret of an access key as a bearer token; 'potluck key create' makes one",
       )
-    // Check the API token before the rate limit, so that others' failed logins never lock out the owner.
+    // Check the API token before the rate limit, so that others' failed logins never lock out the peer's own user.
     if (hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
       return { keyId: undefined, isReadOnly: false }
     const id = idOf(secret)
@@ -37,7 +37,7 @@ export class Logins {
       throw new NodeError('LOGINS_LIMITED', `too many failed logins; try again in ${waitSeconds} s`)
     }
     const grant = await this.#deps.peer.keys.bySecret(secret).catch((error: unknown) => {
-      // Only a cluster has keys.
+      // A peer outside a cluster has no access keys, so treat the secret as wrong.
       if (codeOf(error) !== 'NO_MEMBER') throw error
     })
     this.#failed.note(request, id, Boolean(grant))

@@ -1,5 +1,5 @@
-// A peer's metrics for Prometheus. They identify no content and no other machine, so scraping needs no token. They are
-// documented in docs/reference/monitoring.md.
+// A peer's metrics for Prometheus. They identify no content and no other machine, so scraping needs no token, except
+// through a reverse proxy. They are documented in docs/reference/monitoring.md.
 import { problemKinds } from '../../api/alerts.ts'
 import type { Status } from '../../api/peer.ts'
 

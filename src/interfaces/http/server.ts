@@ -1,6 +1,6 @@
 // The HTTP API of a running peer, used by the CLI and the page. It listens only on loopback, unless `published` is set
-// for a container, and requires a bearer token. It refuses any Host or Origin other than its own or a configured
-// proxy's, so that other web sites cannot reach it through a browser.
+// for a container, and its operations require a bearer token or a browser session. It refuses any Host or Origin other
+// than its own or a configured proxy's, so that other web sites cannot reach it through a browser.
 import type { RequestListener } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { listOperations } from '../../api/operation.ts'
@@ -39,9 +39,9 @@ export interface ApiServerOptions {
   version: string
   /** The data source of `/routing/v1`. Without it, those routes are not served. */
   index?: RoutingIndex
-  /** Without it there is no page. */
+  /** The login links and sessions of the web page. If absent, the page is not served. */
   page?: PageDeps
-  /** Without it there is no `/api/v0` and no `/pins`. */
+  /** The implementation of `/api/v0` and `/pins`. If absent, those routes are not served. */
   rpc?: Rpc
   /** Returns the current settings for allowed hosts. Without it, only loopback host names are accepted. */
   hosts?: () => HostSettings

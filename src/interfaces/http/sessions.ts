@@ -66,7 +66,7 @@ export class Sessions {
     return session && this.#mac('page', session)
   }
 
-  /** The session of a cookie that is valid at this time. */
+  /** The session in the Cookie header, if its MAC is correct and it has not expired by `atMs`. */
   #sessionIn(header: string | undefined, atMs: number): string | undefined {
     const cookie = header?.split(/; */).find((one) => one.startsWith(`${this.#cookie}=`))
     const [until = '', nonce = '', mac = ''] = (cookie?.slice(this.#cookie.length + 1) ?? '').split('.')

@@ -15,12 +15,12 @@ export interface XmlLimits {
 export interface XmlName {
   /** A URI; empty for none. */
   readonly namespace: string
-  /** Without a prefix. */
+  /** The local name, without a prefix. */
   readonly name: string
 }
 
 export interface XmlElement extends XmlName {
-  /** Without namespace declarations. */
+  /** The attributes other than namespace declarations. */
   readonly attributes: readonly (XmlName & { readonly value: string })[]
   readonly children: readonly (XmlElement | string)[]
 }

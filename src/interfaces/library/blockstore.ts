@@ -1,5 +1,5 @@
-// Adapts the store to the blockstore interface of IPFS libraries. `put` verifies a block and stores it durably as a
-// loose block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
+// Adapts the store to the blockstore interface of IPFS libraries. `put` verifies a block and stores it durably, without
+// a pin, as a loose block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
 import { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'

@@ -7,7 +7,7 @@ import { abortable } from '../../base/abort.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { wrongArgument } from './errors.ts'
 
-/** A copy that has a buffer of its own. A Buffer stays a Buffer. */
+/** Copies the bytes into a new, unshared ArrayBuffer. A Buffer stays a Buffer. */
 export function ownCopy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   if (!Buffer.isBuffer(bytes)) return new Uint8Array(bytes)
   const copy = Buffer.allocUnsafeSlow(bytes.byteLength)

@@ -113,7 +113,7 @@ class LibraryCall {
     }
   }
 
-  /** A watch starts immediately; other iterators start at their first read. */
+  /** An endless stream (`watch`) starts immediately; other iterators start at their first read. */
   iterate(start: () => unknown, gives: Operation['gives'], copy: Copy): AsyncGenerator<unknown> {
     const next = async (): Promise<IteratorResult<unknown>> => {
       this.#iterator ??= (start() as AsyncIterable<unknown>)[Symbol.asyncIterator]()

@@ -39,7 +39,10 @@ function cancellationCodeOf(error: unknown): CancellationCode | undefined {
   return name === 'AbortError' || reasons.has(error as object) ? 'ABORTED' : undefined
 }
 
-/** The code, message, exit code and HTTP status of anything thrown. An error that is not potluck's has the code INTERNAL. */
+/**
+ * The code, message, exit code and HTTP status of anything thrown. An error that is not potluck's has the code
+ * INTERNAL, unless it is an abort or a timeout.
+ */
 export function describeError(error: unknown): ReturnType<typeof describeOwn> {
   const code = error instanceof CodedError ? undefined : cancellationCodeOf(error)
   return describeOwn(

@@ -46,7 +46,7 @@ export async function open(options: Options): Promise<Peer> {
   await using parts = new Scope()
   const home = await homeFrom(options, parts)
   const flags = options.temporary ? { ...temporarySettings, ...given } : given
-  // A program that embeds a peer has to ask for notifications.
+  // A program that embeds a peer gets desktop notifications only if it passes `alerts.desktop`.
   const hasDesktop = flags['alerts.desktop'] === true
   const local = parts.use(await openPeer({ home, online: true, doing: 'start', flags, hasDesktop, log, signal }))
   await openListeners({ peer: local, home, log, scope: parts }, given)

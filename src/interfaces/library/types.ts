@@ -22,13 +22,13 @@ export type Content = Chunk | Blob | AsyncIterable<Chunk> | ReadableStream<Chunk
 export type AddAllOptions = ObjectOf<typeof addAllOptions> & LongOptions
 
 export interface TopicMessage {
-  /** The author, proven by its signature. */
+  /** The peer ID of the author, verified by the message's signature. */
   from: string
   data: Bytes
 }
 
 export interface ProtocolStream {
-  /** The other side, proven by the handshake. */
+  /** The ID of the remote peer, verified by the handshake. */
   peerId: string
   readable: ReadableStream<Bytes>
   /** Close it when everything is written; abort it to reset both directions. */
@@ -44,7 +44,7 @@ interface Blockstore {
   /** Checks only the local store. */
   has(cid: CID, options?: Abortable): Promise<boolean>
   get(cid: CID, options?: BlockOptions): AsyncGenerator<Bytes>
-  /** The block stays until it is deleted or `gc` is called, and has no copies until it is pinned. */
+  /** Stores a block. Unless it is pinned, it is not replicated, and stays only until `delete` or `gc` is called. */
   put(cid: CID, bytes: BlockBytes, options?: Abortable): Promise<CID>
   /** The block stays if a pin, a folder or a running operation needs it. */
   delete(cid: CID, options?: Abortable): Promise<void>
@@ -114,9 +114,9 @@ export interface Peer extends Inherited {
 }
 
 export interface CreatePeerOptions extends Partial<Config> {
-  /** The directory of the peer; created if missing. Default: `$POTLUCK_HOME`, else `~/.potluck`. */
+  /** The home directory of the peer; created if missing. Default: `$POTLUCK_HOME`, else `~/.potluck`. */
   home?: string
-  /** For tests: a new home that is deleted at close, a free loopback port, and no mDNS or UPnP. */
+  /** For tests: a new home directory that is deleted at close, a free loopback port, and no mDNS or UPnP. */
   temporary?: boolean
   /** Gets a line for each event. Default: none. */
   log?: Partial<Log>

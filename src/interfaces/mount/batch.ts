@@ -1,9 +1,9 @@
-// Turns the changed paths of a mount (see `Place` in inode.ts) into one commit to the folder. Only their net effect
-// counts, so an editor's temporary files and renames leave no trace. Pure.
+// Turns the changed paths of a mount (see `Place` in inode.ts) into one atomic change of the folder, called a commit
+// here. Only their net effect counts, so an editor's temporary files and renames leave no trace. Pure.
 import type { Content, Inode, Place } from './inode.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
 
-/** A snapshot of a `Place` at the start of a batch, since programs keep changing the place and its inode. */
+/** The state of a `Place` at the start of a batch, since programs keep changing the place and its inode. */
 export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 'inode'> {
   place: Place
   now: (Attributes & Pick<Inode, 'copyOfMs'>) | undefined

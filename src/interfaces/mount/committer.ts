@@ -1,5 +1,6 @@
 // Shares the changes of a mount. Once writing pauses, the peer stores the closed files and commits them as one change.
-// Files that a rule excludes become local files instead. A failed file stays staged for a retry, and delays no other.
+// Files that a rule excludes become local files instead. A failed file stays staged for a retry, and does not block the
+// other files.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -38,7 +39,7 @@ export interface MountCommitterDeps {
 export class MountCommitter {
   readonly #deps: MountCommitterDeps
   readonly #turns = new Turns()
-  /** Why content could not be stored, until the next retry. */
+  /** By content, why storing it failed. Such content is skipped until `flush` clears this map. */
   #failures = new WeakMap<object, string>()
   #why: string | undefined
   #retryMs = 0
@@ -196,7 +197,7 @@ export class MountCommitter {
     const { local, rules, journal } = this.#deps
     const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
     if (gone.length === 0) return
-    // Sync first: the staged copy of a renamed file may be its only other copy.
+    // Sync the journal first: once a renamed local file is removed, its bytes may exist only in a staged file.
     await journal.sync().catch(() => {})
     for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
     await local.sync()

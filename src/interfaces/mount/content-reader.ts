@@ -14,7 +14,7 @@ export class ContentReader {
     this.#deps = deps
   }
 
-  /** Returns the number of bytes, which is less than asked for only at the end of the file. */
+  /** Returns the number of bytes read, which is less than asked for only at the end of the file. */
   async read(
     { sizeBytes, extents, stored }: Content,
     into: Uint8Array,

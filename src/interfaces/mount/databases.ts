@@ -39,7 +39,10 @@ interface DatabasesDeps {
 
 export class MountDatabases {
   readonly #deps: DatabasesDeps
-  /** The last write time of each file whose size fits a database. A program may still be copying its log in. */
+  /**
+   * The last write time of each file whose size fits a database. A program that has just copied a database into the
+   * mount may copy its write-ahead log next.
+   */
   readonly #written = new Lru<string, number>(mountLimits.pageEntries)
 
   constructor(deps: DatabasesDeps) {

@@ -1,4 +1,5 @@
-// Assembles the file system of one mount, and takes over what an earlier process has staged. It knows nothing of FUSE.
+// Assembles the file system of one mount, and takes over the changes that an earlier process has staged (saved on disk,
+// but not yet shared). It knows nothing of FUSE.
 import type { Clock } from '../../base/clock.ts'
 import { MountCommitter } from './committer.ts'
 import { ContentReader } from './content-reader.ts'

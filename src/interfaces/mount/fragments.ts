@@ -1,5 +1,6 @@
-// A fragment is an incomplete file: the mount failed one of its writes or cut its writer off. It never replaces a
-// complete file. It is renamed and kept on this machine, and the original path shows the earlier content again.
+// A fragment is an incomplete file: a write to it failed, or the mount stopped while a program was writing it. A
+// fragment never replaces a complete file. It is renamed and kept on this machine, and the original path shows the
+// earlier content again.
 import type { Clock } from '../../base/clock.ts'
 import { nameBeside, timeInName } from '../../folders/map/conflict-names.ts'
 import type { ContentReader } from './content-reader.ts'

@@ -68,7 +68,7 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
         return names.rename(await inner(from), await inner(to), { replaces: flags === 0 })
       }),
     chmodWithHandle: (path, handle, mode, done) => answer(done, () => change(path, handle, { mode: mode & 0o7777 })),
-    // The kernel has checked the permission. The new owner is ignored, because a folder stores no owners.
+    // The kernel has checked the permission. The new owner is ignored, because a folder does not store who owns a file.
     chownWithHandle: (path, handle, _owner, _group, done) => answer(done, () => change(path, handle, {})),
     utimensWithHandle: (path, handle, atime, mtime, done) =>
       answer(done, () => change(path, handle, timesOf({ atimeMs: atime, mtimeMs: mtime }, marks, fs.clock.nowMs()))),

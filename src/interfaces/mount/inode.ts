@@ -77,7 +77,7 @@ export function inodeOf(path: string, entry: Entry): Inode {
   return Object.assign(newInode(entry, local ? { ...local, extents: [] } : contentOf(stored)), more)
 }
 
-/** True if programs have written to it and not closed it yet. */
+/** True if the inode has content that was written after its last successful close. */
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
 
 /**

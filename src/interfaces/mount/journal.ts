@@ -39,8 +39,8 @@ export class MountJournal {
   }
 
   /**
-   * Replays the journal. If records are damaged, it copies the staging directory to `damagedCopy`, because the files
-   * that they referred to will be deleted as unused.
+   * Replays the journal. If journal records are damaged, it copies the staging directory to `damagedCopy`, because the
+   * files that they referred to will be deleted as unused.
    */
   read(damagedCopy: string): ReturnType<typeof replay> {
     const found = replay(existsSync(this.#path) ? readFileSync(this.#path, 'utf8') : '', this.#deps.boot)

@@ -66,9 +66,9 @@ function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | u
 }
 
 /**
- * True for an SQLite journal that must be hidden: another machine than its writer wrote the database, or the database
- * changed later. An upload or an earlier potluck version can put a journal into the folder, and SQLite would apply it
- * to any database beside it. Journals are recognized by name and size, since a lookup must not fetch content.
+ * True for an SQLite journal that must be hidden: the journal and the database come from different machines, or the
+ * database changed later. An upload or an earlier potluck version can put a journal into the folder, and SQLite would
+ * apply it to any database beside it. Journals are recognized by name and size, since a lookup must not fetch content.
  */
 function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
   if (own.type !== 'file' || database?.type !== 'file') return false

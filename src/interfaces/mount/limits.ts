@@ -1,4 +1,4 @@
-// Limits and delays of the file system of a mount and of its staged changes, each with its reason.
+// Limits and delays of the file system of a mount and of its staged changes.
 const MiB = 1024 ** 2
 
 export const mountLimits = {
@@ -38,12 +38,17 @@ export const mountLimits = {
   uncheckedBytesMax: 8 * MiB,
   /** Without this much room no file is created or emptied, since its first write would fail. */
   firstWriteBytes: 128 * 1024,
-  /** How long a write to a full disk waits without progress. `roomCopyingMs` applies while others fetch copies. */
+  /**
+   * How long a write to a full disk waits without progress. `roomCopyingMs` applies while other machines fetch copies.
+   */
   roomMs: 5_000,
   roomCopyingMs: 30_000,
   /** Sending this much within `roomCopyingMs` counts as progress in copying. The peer's other traffic is less. */
   movingBytes: MiB / 2,
-  /** An SQLite log that is copied into the mount belongs to its database if that was written within this time. */
+  /**
+   * An SQLite log that is copied into the mount belongs to its database if the database was written at most this long
+   * before.
+   */
   databaseCopyMs: 600_000,
   /** Local files that are written and synced at a time. */
   localWritesAtOnce: 16,

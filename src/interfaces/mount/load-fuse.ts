@@ -1,4 +1,4 @@
-// Loads fuse-napi, which an installation has in `dist/fuse`, and a checkout that was not built in `tools/fuse`. See tools/fuse.js.
+// Loads fuse-napi from `dist/fuse`, or from `tools/fuse` in a checkout that has not been built. See tools/fuse.js.
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import type Fuse from 'fuse-napi'

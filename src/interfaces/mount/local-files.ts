@@ -1,6 +1,7 @@
 // The files of a mount that stay on this machine: ignored files, fragments, and files saved in the mount point while
-// it was unmounted. They are ordinary files in the peer's home directory, and only a change through the mount removes
-// one. A file is never changed in place, because open files and staged changes read it through a hard link.
+// it was unmounted. They are ordinary files in the peer's home directory, and only sharing or a change through the
+// mount removes one. A file is never changed in place, because open files and staged changes read it through a hard
+// link.
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmdirSync } from 'node:fs'
 import { chmod, link, lutimes, mkdir, open, realpath, rename, rm, rmdir, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -128,7 +129,7 @@ export class LocalFiles {
     const [place, type] = [this.diskPathOf(path), this.entryAt(path)?.type]
     if (type === 'folder') return
     if (path !== '') await this.#makeDirectory(parentOf(path))
-    // The mount shows a directory here, so the file has been replaced.
+    // The mount shows a directory here, so a local file at this path is obsolete.
     if (type && this.entryAt(path)?.type !== 'folder') await rm(place).catch(() => {})
     await mkdir(place, { mode: path === '' ? 0o700 : 0o755 }).then(
       () => this.#unsynced.add(dirname(place)),

@@ -1,4 +1,5 @@
-// The open files of a mount: reading, writing, syncing and closing by handle. A file becomes a version when its last writer closes it.
+// The open files of a mount: reading, writing, syncing and closing by handle. A file's new content is queued for
+// sharing when its last writer closes it.
 import type { Clock } from '../../base/clock.ts'
 import type { MountCommitter } from './committer.ts'
 import type { ContentReader } from './content-reader.ts'
@@ -68,7 +69,7 @@ export class OpenFiles {
     return this.#lastHandle
   }
 
-  /** Returns the number of bytes, which is less than asked for only at the end of the file. */
+  /** Returns the number of bytes read, which is less than asked for only at the end of the file. */
   async read(handle: number, into: Uint8Array, offset: number): Promise<number> {
     return await this.#deps.contents.read(this.inodeOf(handle).content, into, offset, handle)
   }

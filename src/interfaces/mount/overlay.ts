@@ -48,7 +48,7 @@ export class Overlay {
     return [...this.#places.values()].flatMap(({ inode }) => inode ?? [])
   }
 
-  /** Returns the inode at a path, which the caller must not modify. Use `hold` for that. */
+  /** Returns the inode at a path, which the caller must not modify. To modify an inode, use `hold`. */
   find(path: string): Inode | Promise<Inode | undefined> {
     const listed = this.#places.has(path) ? undefined : this.#entries.listed(path)
     if (listed) return this.#inodeOf(path, listed)!
@@ -106,7 +106,7 @@ export class Overlay {
     this.drop(place)
   }
 
-  /** Gives up the changes of a place, so that the path shows what it did before them. */
+  /** Discards the changes of a place, so that the path shows its earlier entry again. */
   revert(place: Place): void {
     place.changes = 0
     this.changed.delete(place)

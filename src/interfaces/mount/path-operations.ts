@@ -1,5 +1,5 @@
-// The operations of a mount that take paths. Each first acquires its paths with `Overlay.hold` and then changes them
-// synchronously, so that no commit contains half an operation. The kernel checks permissions.
+// The operations of a mount that take paths. One that changes paths first acquires its paths with `Overlay.hold` and
+// then changes them synchronously, so that no commit contains half an operation. The kernel checks permissions.
 
 import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
@@ -19,7 +19,9 @@ export interface OpenFlags {
 
 /** libfuse renames an open file to such a name instead of deleting it. */
 const hiddenName = /^\.fuse_hidden[0-9a-f]{16}$/
-/** Hard links to git objects are refused, so that `git clone` copies. It aborts if a link gets another inode number. */
+/**
+ * Hard links to git objects are refused, so that `git clone` copies. Git aborts if a link gets another inode number.
+ */
 const gitObject = /(^|\/)objects\/([0-9a-f]{2}|pack|info)\//
 
 export class PathOperations {
@@ -84,7 +86,7 @@ export class PathOperations {
     return this.#files.open(inode, flags.isWriter)
   }
 
-  /** Makes a directory, a link or an empty file. */
+  /** Makes a directory, a symbolic link or an empty file. */
   async make(path: string, what: Omit<Attributes, 'mtimeMs'> & { target?: string }): Promise<void> {
     const { target } = what
     requireUnicode(target ?? '')

@@ -16,14 +16,14 @@ export interface Attributes {
 }
 
 export interface Entry extends Attributes {
-  /** When it, or anything below it, was last written. */
+  /** When the entry, or anything below it, was last written. */
   changedMs: number
   /** Identifies the version, so that a change replaces only the version that it is based on. */
   tag: string
-  /** The machine that wrote it. */
+  /** The machine that wrote the entry. */
   writer?: string | undefined
   stored?: Stored | undefined
-  /** It cannot be changed through this mount. */
+  /** Set if the entry is read-only in this mount. */
   isFrozen?: true | undefined
   /** A directory that exists only while it has contents. */
   isImplied?: true | undefined
@@ -35,7 +35,7 @@ export interface Entry extends Attributes {
 
 export type NamedEntry = [name: string, entry: Entry]
 
-/** The bytes of a file, or the target of a link. */
+/** The bytes of a file, or the target of a symbolic link. */
 export type Unstored = { sizeBytes: number; extents: readonly Extent[] } | { target: string }
 
 export interface Change {

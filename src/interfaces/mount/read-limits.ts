@@ -1,9 +1,9 @@
-// Limits of reading through a mount, each with its reason. The mount and its peer share them; those of the cache on disk are in
+// Limits of reading through a mount. The mount and its peer share them; those of the cache on disk are in
 // src/content/store/limits.ts.
 const MiB = 1024 ** 2
 
 export const readLimits = {
-  /** What the mount asks for at a time: one leaf, which can only be fetched and verified whole. */
+  /** What the mount asks for at a time: one leaf block of a file, which can only be fetched and verified whole. */
   chunkBytes: MiB,
   /** The size of the mount's in-memory chunk cache. Each chunk counts as at least `chunkBytesMin`. */
   memoryBytes: 40 * MiB,
@@ -25,7 +25,10 @@ export const readLimits = {
   /** Ticks without a byte after which a fetch is stalled, and after which it fails. */
   stalledTicks: 4,
   failedTicks: 16,
-  /** Replaces `failedTicks` if a possible holder was connected at the start: disks take up to 30 s to spin up. */
+  /**
+   * Replaces `failedTicks` if a machine that may have the data was connected when the fetch began: disks take up to 30
+   * s to spin up.
+   */
   patientTicks: 160,
   /** After the system has announced that it goes to sleep, fetches fail at once for this long. */
   suspendMs: 3_000,

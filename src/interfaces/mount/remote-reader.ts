@@ -22,7 +22,7 @@ interface Run {
   next: number
   bytes: number
   startMs: number
-  /** The last chunk that was asked for. */
+  /** The index of the last chunk that was requested from the peer. */
   asked: number
 }
 

@@ -1,4 +1,4 @@
-// Replaces a small file of a mount's directory, so that a crash leaves the old or the new content.
+// Replaces a small file in a mount's staging directory, so that a crash leaves the old or the new content.
 import { rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { syncPath } from './staging.ts'

@@ -1,5 +1,6 @@
 // Makes a write wait for space in the staging directory. Space is freed as staged files are shared, as other machines
-// fetch their copies, and by eviction from the cache. A write fails only after a period without progress.
+// fetch their copies, and by eviction from the cache. A write fails after a period without progress, or at once if
+// another write has just failed that way.
 import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import type { MountCommitter } from './committer.ts'

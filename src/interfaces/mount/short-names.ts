@@ -1,4 +1,5 @@
-// The FUSE binding cannot list a name of over 255 bytes, so such an entry is listed as `STEM (~HASH).EXT`. Both names lead to it.
+// The FUSE binding cannot list a name of over 255 bytes, so such an entry is listed as `STEM (~HASH).EXT`. The entry
+// can be opened by either name.
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
 import { nameBeside } from '../../folders/map/conflict-names.ts'

@@ -1,6 +1,7 @@
-// The files that hold written bytes until the folder has them. They are sparse: each byte has the offset that it has in the user's
-// file. Reads and writes are synchronous, since they go to the page cache and must not interleave with changes of extents.
-// If the home directory lacks space, a file is stored on an added disk, with a symbolic link in the staging directory.
+// The files that hold written bytes until those bytes are in the folder. The files are sparse: each byte has the offset
+// that it has in the user's file. Reads and writes are synchronous, since they go to the page cache and must not
+// interleave with changes of extents. If the home directory lacks space, a file is stored on an added disk, with a
+// symbolic link in the staging directory.
 
 import {
   closeSync,

@@ -14,7 +14,10 @@ export const privateAcl: Reply = {
   xml: resultDocument('AccessControlPolicy', fields({ Owner: owner, AccessControlList: grant })),
 }
 
-/** Accepts a request to set the private ACL. The router has already refused other values of `x-amz-acl`. */
+/**
+ * Accepts a request to set the private ACL. The router has already refused the values that are not equivalent to
+ * `private` in `x-amz-acl`.
+ */
 export async function acceptPrivateAcl(call: S3Call): Promise<Reply> {
   if ((await readDocument(call.body(), 'AccessControlPolicy')) || !call.request.headers.has('x-amz-acl'))
     throw notImplemented('an ACL other than the canned one called private')

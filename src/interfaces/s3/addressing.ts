@@ -1,5 +1,5 @@
 // Decides whether the host of a request names its bucket (virtual-hosted style) or the path does. Nothing else in a request tells the
-// two apart, so only hosts below `localhost` and the setting `s3.domain` name buckets.
+// two apart, so only subdomains of `localhost` and of the setting `s3.domain` name buckets.
 import { hostname } from 'node:os'
 import { Lru } from '../../base/lru.ts'
 import type { Config } from '../../peer/home/config.ts'
@@ -59,7 +59,7 @@ export class Addressing {
   }
 }
 
-/** In lowercase, without the port and a final dot. */
+/** The name in a Host header, in lowercase, without the port and a final dot. */
 function hostOf(header: string): string {
   return header.toLowerCase().replace(/\.?(:\d*)?$/, '')
 }

@@ -29,7 +29,7 @@ export const checksumShape = row('checksum', { algorithm: word('algorithm', algo
 
 const attributesShape = row('attributes', {
   format: word('format', ['s3']),
-  /** Of the content, or of the parts' MD5s. */
+  /** The MD5 of the content or, for a multipart upload, of the parts' MD5s. */
   md5: exactBytes('MD5', 16),
   headers: headersShape,
   checksum: maybe(checksumShape),
@@ -38,9 +38,9 @@ const attributesShape = row('attributes', {
       /** Lets any member recognize a repeated CompleteMultipartUpload. */
       uploadId: text('upload ID', 64),
       count: count('number of parts', partsMax),
-      /** The checksum is that of the parts' checksums. */
+      /** True if `checksum` was computed over the parts' checksums, and not over the content. */
       isComposite: flag,
-      /** The part sizes, run-length encoded. If the attributes are too large, `digests` is dropped, and then this. */
+      /** The part sizes, run-length encoded. If the attributes are too large, `digests` is dropped, and then `runs`. */
       runs: maybe(flat('part sizes', { sizeBytes: count('size'), count: count('run', partsMax) }, partsMax)),
       digests: maybe(bytes('part checksums', bytesMax)),
     }),
@@ -90,7 +90,7 @@ function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
   return headers.map((header) => (isOutdated(header) ? { ...header, value: (mtimeMs / 1000).toFixed(3) } : header))
 }
 
-/** With its quotes. */
+/** The object's ETag, including its quotes. */
 export function etagOf({ md5, multipart }: Pick<Attributes, 'md5'> & Partial<Attributes>): string {
   return `"${Buffer.from(md5).toString('hex')}${multipart ? `-${multipart.count}` : ''}"`
 }
@@ -114,7 +114,7 @@ export interface ObjectPart {
   checksum: Checksum | undefined
 }
 
-/** Undefined if the sizes were not stored, or do not add up. */
+/** The parts of an object. Undefined if their sizes were not stored, or do not add up to `sizeBytes`. */
 export function partsOf({ multipart, checksum }: Attributes, sizeBytes: number): ObjectPart[] | undefined {
   if (!multipart || multipart.count === 1)
     return [{ offset: 0, length: sizeBytes, checksum: checksum && partChecksum(checksum, multipart, 0) }]

@@ -1,5 +1,5 @@
-// The content of a request or a copy, decoded and checked while it streams. Every failed check throws before the iteration ends, so
-// a consumer that keeps only complete content keeps only verified content.
+// The content of a request body or of a copied object, decoded and checked while it streams. Every failed check throws
+// before the iteration ends, so a consumer that keeps only complete content keeps only verified content.
 import { createHash } from 'node:crypto'
 import {
   type Algorithm,
@@ -15,7 +15,7 @@ import { notImplemented, S3Error } from './errors.ts'
 import { type S3Request, wholeNumber } from './request.ts'
 import type { ChunkSignatures } from './signature-v4.ts'
 
-/** Computes the MD5 and one checksum of what passes through. Both are set when the iteration has ended. */
+/** Computes the MD5 and optionally one checksum of a stream. They are set when the iteration has ended. */
 export class DigestedContent implements AsyncIterable<Uint8Array> {
   md5: Uint8Array = new Uint8Array()
   checksum: Checksum | undefined

@@ -75,7 +75,7 @@ export async function deleteBucket(call: S3Call): Promise<Reply> {
   if ((await bucket.settings()).versioning && (await bucket.versions(first)).items.length > 0)
     throw new S3Error('BucketNotEmpty', 'the bucket still has versions or delete markers')
   await served.remove(grant, request.bucket, { signal })
-  // Failures are ignored: such an upload has just ended, or will expire later.
+  // Abort the unfinished uploads. Failures are ignored, because the upload then has just ended, or will expire later.
   await Promise.allSettled(call.uploads.list(bucket.folder).map((upload) => call.uploads.abort(upload)))
   return { status: 204 }
 }

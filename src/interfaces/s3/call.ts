@@ -19,7 +19,7 @@ export interface Reply {
   status?: number
   headers?: Record<string, string | undefined>
   xml?: Markup
-  /** A piece is valid only until the next is asked for. */
+  /** The object's bytes. Each chunk is valid only until the next one is requested. */
   content?: AsyncIterable<Uint8Array>
 }
 
@@ -99,9 +99,10 @@ export async function* wireOf(incoming: IncomingMessage, response: ServerRespons
 
 export async function sendReply(response: ServerResponse, reply: Reply, signal: AbortSignal): Promise<void> {
   if (!reply.content) return sendDocument(response, reply)
-  // The size comes from another member's entry. If the content disagrees, the connection breaks instead of losing its framing.
+  // Content-Length comes from the folder's entry, which any member may have written. If the content has a different
+  // size, break the connection, or the client would misread later responses.
   response.strictContentLength = true
-  // The head waits for the first bytes, so that an unreachable object gets an error and not a broken connection.
+  // The headers wait for the first bytes, so that an unreachable object gets an error and not a broken connection.
   for await (const piece of reply.content) {
     if (!response.headersSent) writeHead(response, reply)
     await writeAndFlush(response, piece, signal)

@@ -18,7 +18,7 @@ export interface Hasher {
   digest(): Uint8Array
 }
 
-/** Bit-reversed. */
+/** The CRC polynomials, bit-reversed. */
 const polynomials = { CRC32: 0xedb88320n, CRC32C: 0x82f63b78n, CRC64NVME: 0x9a6c9329ac4bc9b5n }
 type Crc = keyof typeof polynomials
 

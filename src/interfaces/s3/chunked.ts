@@ -1,5 +1,6 @@
 // Decodes the `aws-chunked` body encoding: chunks with or without signatures, then optional trailers. Data is passed on before its
-// chunk's signature is checked, so memory does not depend on the chunk size. Nothing may be kept until `end` has returned.
+// chunk's signature is checked, so memory does not depend on the chunk size. The caller must not trust the data until
+// `end` has returned.
 import { createHash, type Hash } from 'node:crypto'
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
@@ -79,7 +80,7 @@ export class ChunkDecoder {
     this.#state = next
   }
 
-  /** Clients differ in where they put empty lines. */
+  /** Parses a trailer line. Empty lines are skipped, because clients differ in where they put them. */
   #takeTrailer(line: string): void {
     const [name, value] = splitOnce(line, ':')
     if (++this.#trailerLines > s3Limits.trailersMax || (line !== '' && value === ''))

@@ -30,7 +30,7 @@ const uploadNoteShape = row('upload', {
   tags: maybe(tagsShape),
   retention: maybe(row('retention', { mode: word('mode', lockModes), untilMs: count('time') })),
   hold: maybe(word('hold', holdStates)),
-  /** The ID of the access key that created it. */
+  /** The ID of the access key that created the upload. */
   creator: maybe(text('key', 64)),
 })
 export type UploadNote = TypeOf<typeof uploadNoteShape>

@@ -1,5 +1,6 @@
-// CORS for browsers. A preflight is not signed, so it is answered from this machine's copy of the rules, and a missing bucket, a
-// private one and one without a matching rule all get the same refusal.
+// CORS for browsers. A preflight is not signed, so it is answered from this machine's copy of the rules, and a missing
+// bucket, a private bucket (unless the URL names a key for it) and a bucket without a matching rule all get the same
+// refusal.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../base/clock.ts'
 import { decoded } from '../../folders/bucket/formats.ts'

@@ -1,4 +1,4 @@
-// DeleteObject and DeleteObjects. What they delete stays in the folder's history.
+// DeleteObject and DeleteObjects. An object that is deleted without a version ID stays in the folder's history.
 
 import { codeOf } from '../../base/errors.ts'
 import type { Bucket, DeleteMarker, ObjectInfo } from '../../peer/buckets/objects.ts'
@@ -77,7 +77,7 @@ function deletionOf(object: XmlElement): Deletion {
   }
 }
 
-/** Returns the marker that it added, or the version that it deleted. */
+/** Deletes one object or version. Returns the new delete marker or the deleted version, if there is one. */
 async function remove(
   bucket: Bucket,
   bypasses: boolean,

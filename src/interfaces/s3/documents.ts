@@ -42,7 +42,7 @@ export class Children {
   readonly size: number
   readonly #parent: XmlElement
 
-  /** `names`: those that are allowed, separated by spaces. */
+  /** `names` lists the allowed child elements, separated by spaces. */
   constructor(parent: XmlElement, names: string) {
     const [children, allowed] = [childrenOf(parent), names.split(' ')]
     const hasText = parent.children.some((child) => typeof child === 'string' && child.trim() !== '')
@@ -94,7 +94,7 @@ function single<T>(name: string, values: T[]): T | undefined {
   return values[0]
 }
 
-/** Undefined unless it is a time since 1970 in ISO 8601, with a time zone. */
+/** Parses an ISO 8601 time with a time zone into milliseconds. Undefined if it is invalid or before 1970. */
 export function timeOf(text: string): number | undefined {
   const [time = '', day = ''] =
     /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.exec(text.trim()) ?? []

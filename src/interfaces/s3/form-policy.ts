@@ -5,7 +5,7 @@ import { timeOf } from './documents.ts'
 import { S3Error } from './errors.ts'
 import { algorithmV4, type Claim, credentialPattern, Signer, wrongSignature } from './signature-v4.ts'
 
-/** By lowercase name. */
+/** The values of a form's fields, by lowercase name. */
 export type FormFields = ReadonlyMap<string, string>
 
 export interface Policy {
@@ -69,7 +69,7 @@ function sizeOf(value: unknown): number {
   return Number(value)
 }
 
-/** Every condition must hold, and every field must have a condition. */
+/** Every condition must hold, and every field except the `unconditioned` ones must have a condition. */
 export function requireAllowed({ conditions }: Policy, fields: FormFields): void {
   for (const { name, value, isPrefix } of conditions) {
     const given = fields.get(name) ?? ''

@@ -58,7 +58,7 @@ export class Form {
     return { claim, request, content: this.#content(file, policy) }
   }
 
-  /** `call` has the request and content that `read` gave. `origin` is the scheme and host of this server. */
+  /** Runs the PUT that `read` returned, given as `call`. `origin` is the scheme and host of this server. */
   async store(call: S3Call, origin: string): Promise<Reply> {
     const { headers = {} } = await operationOf(call.request)(call)
     const [{ bucket, key, rawPath }, { etag = '' }] = [call.request, headers]

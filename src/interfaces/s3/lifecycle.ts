@@ -1,4 +1,4 @@
-// Lifecycle rules in XML, and the header that announces an expiry. A rule that would not be carried out is refused.
+// Lifecycle rules in XML, and the header that announces an expiry. Rules with unsupported actions are refused.
 import { hash } from 'node:crypto'
 import { decoded, lifecycleRules } from '../../folders/bucket/formats.ts'
 import { bucketLimits } from '../../folders/bucket/limits.ts'

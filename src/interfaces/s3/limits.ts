@@ -1,4 +1,4 @@
-// Limits of the S3 server. Those without a reason are Amazon's, on which clients rely.
+// Limits of the S3 server. Those without a comment are mostly Amazon's, on which clients rely.
 
 export const s3Limits = {
   keyBytesMax: 1_024,
@@ -29,7 +29,10 @@ export const s3Limits = {
   corsValuesMax: 100,
   /** The fields of a POST form, which are read before their sender is known. Amazon allows 20 KB. */
   formBytesMax: 32 * 1024,
-  /** Many clients read the reply only after sending their whole body, so this much of a refused one is discarded before hanging up. */
+  /**
+   * Many clients read the reply only after sending their whole body, so this much of a refused body is discarded before
+   * hanging up.
+   */
   discardedBytesMax: 64 * 1024 * 1024,
   /** The interval of keep-alive bytes during a slow operation. Clients give up after 30 to 60 s of silence. */
   keepAliveMs: 10_000,

@@ -1,4 +1,5 @@
-// ListObjects in both versions, and ListObjectVersions. The bucket selects and orders the keys; this parses the query and writes the XML.
+// ListObjects, ListObjectsV2 and ListObjectVersions. The bucket selects and orders the keys; this file parses the query
+// and writes the XML.
 
 import type { ObjectInfo, ObjectVersion, Page } from '../../peer/buckets/objects.ts'
 import { type Content, element, type Markup } from '../http/xml.ts'

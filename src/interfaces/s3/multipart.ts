@@ -1,4 +1,5 @@
-// Creating, filling, completing and aborting a multipart upload. It exists only on the member that created it.
+// Creating, filling, completing and aborting a multipart upload. An unfinished upload exists only on the member that
+// created it.
 import { codeOf } from '../../base/errors.ts'
 import type { Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
 import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/uploads.ts'

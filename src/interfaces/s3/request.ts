@@ -1,12 +1,12 @@
-// Parses the line and headers of a request. Paths are never normalized: `a//b` and `../x` are keys like any other.
+// Parses the request line and headers. Paths are never normalized: `a//b` and `../x` are keys like any other.
 import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 
 export interface S3Request {
   readonly method: string
-  /** As it was sent. */
+  /** The URL path as it was sent, still percent-encoded. */
   readonly rawPath: string
-  /** Empty if the request names none. */
+  /** Empty if the request names no bucket. */
   readonly bucket: string
   /** Equals `bucket` in a virtual-hosted request, where the whole path is the key. */
   readonly hostBucket?: string | undefined
@@ -47,7 +47,7 @@ export function parseRequest(
   return { method, rawPath, hostBucket, ...target, query, headers, sentHeaders }
 }
 
-/** `bucket/key`, percent-encoded. */
+/** Decodes and splits a percent-encoded `bucket/key`. */
 export function parseObjectPath(path: string): { bucket: string; key: string } {
   const [bucket, key] = splitOnce(decode(path), '/')
   if (bucket === '' && path !== '') throw invalidUri()
@@ -101,7 +101,7 @@ export function headerValueOf(text: string): string {
   return value
 }
 
-/** Undefined if it is absent. */
+/** Parses the value of the parameter `name`. Undefined if `text` is undefined. */
 export function wholeNumber(text: string | undefined, name: string): number | undefined {
   if (text === undefined) return undefined
   if (!/^\d{1,15}$/.test(text)) throw new S3Error('InvalidArgument', `${name} must be a whole number`)

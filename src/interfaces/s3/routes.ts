@@ -108,7 +108,7 @@ const defaultValues: Record<string, readonly string[]> = {
   'x-amz-security-token': [''],
 }
 
-/** Clients may name any of them. Every object is stored alike, and reported as STANDARD. */
+/** The storage classes that clients may request. Every object is stored alike, and reported as STANDARD. */
 const storageClasses =
   /^(STANDARD|REDUCED_REDUNDANCY|STANDARD_IA|ONEZONE_IA|INTELLIGENT_TIERING|GLACIER|GLACIER_IR|DEEP_ARCHIVE)?$/
 

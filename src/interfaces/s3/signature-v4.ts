@@ -6,7 +6,7 @@ import { S3Error } from './errors.ts'
 import { s3Limits } from './limits.ts'
 import { encodeComponent, encodePath, type S3Request, splitOnce } from './request.ts'
 
-/** What a request says about its sender, before the secret is known. */
+/** A request's access key ID and its signature, not yet verified. Unrelated to the claim of a cluster member. */
 export interface Claim {
   readonly keyId: string
   readonly region: string | undefined
@@ -26,7 +26,7 @@ interface Fields {
   signedHeaders: string | undefined
   signature: string | undefined
   date: string | undefined
-  /** Only a presigned URL has one. */
+  /** How long a presigned URL is valid; undefined for a signature in a header. */
   lifetimeMs: number | undefined
 }
 

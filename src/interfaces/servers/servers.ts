@@ -1,5 +1,6 @@
 // Opens the HTTP listeners of a peer: the API with its page, a hub's routing API, the gateway and links. `potluck
-// start` opens all of them, and the library only those that the application asks for. Each is loaded when it is opened.
+// start` opens all that apply to the peer, and the library only those that the application asks for. Each is loaded
+// when it is opened.
 
 import { hkdfSync } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
@@ -62,7 +63,7 @@ export async function openHubIndex({ peer, log, scope }: ServersDeps): Promise<s
       { ...hostPort(routing), proxies: new Proxies(proxies, log) },
     ),
   )
-  // Behind a proxy, others cannot reach this port.
+  // Do not announce the port behind a proxy, where other peers cannot reach it.
   if (proxies.length === 0) index.servedAt(server.port)
   return server.address
 }

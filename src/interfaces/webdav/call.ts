@@ -87,7 +87,7 @@ export class DavCall {
     return this.request.iterator({ destroyOnReturn: false })
   }
 
-  /** The body, whose root must have this name. Undefined if it is empty. */
+  /** Parses the XML body, whose root element must be `DAV:name`. Undefined if the body is empty. */
   async xml(name: string): Promise<XmlElement | undefined> {
     const root = await readXml(this.body(), davLimits.xml)
     if (!root) return undefined

@@ -32,7 +32,7 @@ export function failedCondition(
   return isRead ? 304 : 412
 }
 
-/** Throws 412, or 304 for a GET or HEAD. `resource` is that of the request. */
+/** Throws 412, or 304 for a GET or HEAD. `resource` is the target of the request's URL. */
 export async function requireConditions(call: DavCall, resource: Resource): Promise<void> {
   if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
   const current = resource.entry && (await validatorsOf(resource))

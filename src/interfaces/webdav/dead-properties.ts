@@ -9,7 +9,7 @@ import type { Path } from './paths.ts'
 import { Refusal } from './refusal.ts'
 
 export interface DeadProperty extends XmlName {
-  /** The whole element. */
+  /** The property's element, serialized with its tags. */
   readonly xml: string
 }
 

@@ -11,7 +11,7 @@ export interface Condition {
 
 /** The header holds if all conditions of any one list do. */
 export interface ConditionList {
-  /** Undefined: the resource of the request. */
+  /** The resource that the conditions apply to; undefined for the target of the request. */
   readonly url: string | undefined
   readonly conditions: readonly Condition[]
 }
@@ -55,7 +55,7 @@ export function holds({ conditions }: ConditionList, state: { etag: string | und
   )
 }
 
-/** A lock token counts as submitted wherever it appears. */
+/** A lock token counts as submitted wherever it appears in the If header, even negated. */
 export function tokensIn(lists: readonly ConditionList[]): Set<string> {
   return new Set(
     lists.flatMap(({ conditions }) => conditions.flatMap(({ kind, value }) => (kind === 'token' ? value : []))),

@@ -21,7 +21,7 @@ export const davLimits = {
   lockSecondsMax: 3_600,
   /** Files and directories of one COPY or MOVE, whose plan is held in memory. */
   transferItemsMax: 100_000,
-  /** Entries per commit when copying to another folder. Each file holds a lease until its commit. */
+  /** Entries written in one change when copying to another folder. Each file holds a lease until that change. */
   transferBatchItems: 200,
   /** A listing is sent in pieces of about this size. */
   listingChunkCharacters: 64 * KiB,

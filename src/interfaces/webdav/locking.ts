@@ -1,4 +1,4 @@
-// LOCK and UNLOCK: taking, refreshing and releasing a lock. To lock an unused name creates an empty file.
+// LOCK and UNLOCK: taking, refreshing and releasing a lock. Locking a path that does not exist creates an empty file.
 import { Readable } from 'node:stream'
 import { childrenOf, element, serialize, type XmlElement } from '../http/xml.ts'
 import { type DavCall, dav, sendXml } from './call.ts'

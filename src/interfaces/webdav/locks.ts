@@ -1,4 +1,5 @@
-// Write locks. They are held in memory, so they bind only the WebDAV clients of this member, and end when it stops.
+// WebDAV's write locks. They are held in memory, so they bind only the WebDAV clients of this member, and end when it
+// stops.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { element, type Markup } from '../http/xml.ts'
@@ -84,7 +85,7 @@ export class DavLocks {
     else this.#byPlace.delete(key)
   }
 
-  /** Releases the locks on all that is below a resource, and with `andOwn` its own. */
+  /** Releases the locks on everything below a resource and, with `andOwn`, those on the resource itself. */
   releaseBelow(place: Path, { andOwn }: { andOwn: boolean }): void {
     for (const lock of this.#within(place)) if (andOwn || lock.place.length > place.length) this.release(lock)
   }

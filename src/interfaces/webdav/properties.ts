@@ -53,7 +53,7 @@ export function isProtected({ namespace, name }: XmlName): boolean {
   return namespace === dav && live.has(name) && name !== 'displayname'
 }
 
-/** Windows and rclone set a file's modification time through these. */
+/** Windows and rclone set a file's modification time through these properties. */
 export function isModificationTime({ namespace, name }: XmlName): boolean {
   return namespace === dav
     ? name === 'lastmodified'

@@ -17,7 +17,7 @@ export async function propfind(call: DavCall): Promise<void> {
   await sendResponses(call, query, call.path.length === 0 ? inRoot(call, wantsQuota) : inFolder(call, wantsQuota))
 }
 
-/** Answers for an empty file that is not stored. */
+/** Answers as if the path were an empty file. Used for `finderMarkers` in server.ts. */
 export async function propfindEmptyFile(call: DavCall): Promise<void> {
   await sendResponses(call, queryOf(await call.xml('propfind')), [{ path: call.path, isCollection: false }])
 }

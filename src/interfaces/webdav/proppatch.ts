@@ -1,4 +1,5 @@
-// PROPPATCH. Either all of its instructions are carried out, or none.
+// PROPPATCH. Either all of its instructions are carried out, or none, except that Windows properties over the size
+// limit are silently dropped.
 import { childrenOf, element, serialize, textOf, type XmlElement } from '../http/xml.ts'
 import { type DavCall, dav, sendXml } from './call.ts'
 import { requireConditions, requireUnlocked } from './conditions.ts'
@@ -62,7 +63,7 @@ async function apply(call: DavCall, resource: Resource, instructions: readonly I
     await properties.set(placeOf(resource), dead)
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
-    // Report success if only Windows properties failed: it sets them on every file, and would fail the whole copy.
+    // Report success if only Windows properties failed: Windows sets them on every file, and would fail the whole copy.
     if (instructions.some(({ property }) => property.namespace !== windowsNamespace)) return 507
   }
   // Directories have no time of their own.

@@ -16,7 +16,7 @@ export type Entry = Pick<Shown, 'item' | 'below' | 'entries' | 'row'>
 /** A path in a folder. `entry` is undefined if nothing exists there. */
 export interface Resource {
   readonly folder: OpenFolder
-  /** Below the top of the folder, in the spelling that is stored. */
+  /** The path within the folder, with each name in the Unicode form that is stored. */
   readonly names: Path
   readonly entry: Entry | undefined
   readonly parent: Entry | undefined
@@ -58,7 +58,7 @@ export async function* entriesIn(folder: OpenFolder, directory: Directory | unde
   yield* shownIn(entangled.sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** The ETag is a CID, so it is the same on every member. A directory's changes whenever anything below it does. */
+/** The ETag is a CID, so it is the same on every member. A directory's ETag changes whenever anything below it does. */
 export function etagOf({ item, below }: Entry): string {
   return `"${item.type === 'folder' ? (below?.names ?? 'empty') : item.cid}"`
 }
@@ -68,7 +68,7 @@ export function modifiedOf({ item, below, entries }: Entry): Date {
   return httpDate(atMs)
 }
 
-/** In whole seconds. */
+/** Rounds a time down to whole seconds, and caps it at `lastMs`. */
 export function httpDate(atMs: number): Date {
   return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
 }

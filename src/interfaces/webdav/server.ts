@@ -77,7 +77,7 @@ export function openWebdav(
     response.setHeaders(everyAnswer)
     try {
       await served.run({ signal: gone.signal }, async (signal) => {
-        // Otherwise a client that stalls would keep the peer from stopping.
+        // Close the connection on abort, or a client that stalls would keep the peer from stopping.
         signal.addEventListener('abort', () => response.writableEnded || request.socket.destroy())
         const grant = await authenticate(peer, logins, request)
         using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())

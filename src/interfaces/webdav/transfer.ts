@@ -110,7 +110,7 @@ async function betweenFolders(asked: Transfer, source: Resource, first: Resource
       const puts = batch.map(([below, item]) => ({ names: [...target.names, ...below], item }))
       if (at > 0) {
         requireUnlocked(call, target, 'name')
-        // A file that another client has written there meanwhile is kept, as a conflict.
+        // A file that another client has written there meanwhile is not overwritten; the two files conflict.
         return await target.folder.state.put(
           puts.map((put) => ({ ...put, before: null })),
           { signal },

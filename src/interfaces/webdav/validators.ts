@@ -9,7 +9,7 @@ export interface Validators {
   modified: Date
   /** The property `getlastmodified`. */
   fileTime: Date
-  /** When it was written into the folder. */
+  /** When the resource was written into the folder. */
   written: Date
 }
 

@@ -12,7 +12,7 @@ import { cardPage, icons, pageBegin, pageEnd } from './layout.ts'
 
 export interface FilePage {
   name: string
-  /** The folder that it is in; undefined if the link shows this file alone. */
+  /** The name of the file's directory; undefined if the link shows this file alone. */
   folder: string | undefined
   /** Names of the previous and the next picture or video in the directory. */
   beside: [before: string | undefined, after: string | undefined]

@@ -1,5 +1,5 @@
-// The page of a folder that a link shows: pictures and videos as tiles, everything else as a list, and all of it as one archive. A folder
-// that is too large to be sorted is a list in the order in which it is read.
+// The page of a directory that a link shows: pictures and videos as tiles, everything else as a list, and a button that
+// downloads a ZIP. A directory that is too large to be sorted is a list in the order in which it is read.
 
 import { chunksOf } from '../../../base/parallel.ts'
 import { typeByName } from '../../http/media-type.ts'
@@ -12,7 +12,7 @@ export interface FolderPage {
   names: string[]
   /** A sorted array, or an unsorted stream if the directory is too large to sort. */
   entries: Entry[] | AsyncIterable<Entry>
-  /** The recursive size, according to the links in the directory's block. */
+  /** The recursive size, as the directory's block states it. */
   sizeBytes: number
   /** The text of the footer. */
   note: string
@@ -124,7 +124,7 @@ function rowOf({ name, type, sizeBytes }: Entry): string {
   return `<li><a href="${hrefOf(name)}${isFolder ? '/' : ''}">${sign}<b>${escaped(name)}</b><small>${size}</small></a></li>\n`
 }
 
-/** The script gives a `pending` tile its thumbnail. */
+/** A tile of the class `pending` gets its thumbnail in the browser, from script.ts. */
 function tileOf({ name }: Entry): string {
   const type = typeByName(name) ?? ''
   return `<li><a class="${mayHaveThumbnail(type) ? 'pending' : kindOf(type)}" href="${hrefOf(name)}"><bdi>${escaped(name)}</bdi></a></li>`

@@ -1,4 +1,5 @@
-// The sorted entries of the folders that links show. Each picture's page needs its neighbours, so listings are cached by CID.
+// The sorted entries of the directories that links show. Each picture's page needs its neighbours, so listings are
+// cached by CID.
 import type { CID } from 'multiformats/cid'
 import { Lru } from '../../../base/lru.ts'
 import { TurnsByKey } from '../../../base/turns.ts'

@@ -1,4 +1,4 @@
-// Checks the passwords of links. A browser that enters the right one gets a cookie, valid for this link until the
+// Checks the passwords of links. A browser that enters the right password gets a cookie, valid for this link until the
 // password changes; other clients use Basic authentication. Attempts are rate-limited per client and per link, and only
 // a few run concurrently because password hashing is expensive.
 import { createHash, createHmac } from 'node:crypto'
@@ -25,7 +25,8 @@ export class PasswordGate {
   }
 
   /**
-   * Checks the request's cookie or Basic credentials. `closed`: the link has a password, and the request has neither.
+   * Checks the request's cookie or Basic credentials. `closed`: the link has a password, and the request has neither a
+   * valid cookie nor credentials.
    */
   async isOpen(
     link: Link,

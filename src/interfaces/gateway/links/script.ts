@@ -1,7 +1,10 @@
 // The only script on link pages, which the Content-Security-Policy allows by its hash. Every file remains reachable
 // without JavaScript.
 
-/** Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. Back returns to the gallery. */
+/**
+ * Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. The browser's Back
+ * button returns to the gallery.
+ */
 const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
 addEventListener('click',e=>{const a=e.target.closest('a.step');if(a&&!e.ctrlKey&&!e.metaKey&&!e.shiftKey&&!e.altKey){e.preventDefault();location.replace(a.href)}})
 addEventListener('keydown',e=>{const rel={ArrowLeft:'prev',ArrowRight:'next',Escape:'up'}[e.key];if(rel&&!e.altKey&&!e.ctrlKey&&!e.metaKey&&!e.target.closest('video,audio,input'))go(rel)})
@@ -14,7 +17,10 @@ addEventListener('load',()=>{for(const a of document.querySelectorAll('a[data-pr
 const pdf = `const frame=document.querySelector('iframe[data-pdf]')
 if(frame&&navigator.pdfViewerEnabled){frame.src='?raw';frame.hidden=false;frame.nextSibling.remove()}`
 
-/** Loads the thumbnails on the screen and one row more, four at a time. \`loading=lazy\` would fetch several screens ahead. */
+/**
+ * Loads the thumbnails on the screen or within 100 pixels of it, four at a time. \`loading=lazy\` would fetch several
+ * screens ahead.
+ */
 const gallery = `const groups=[...document.querySelectorAll('.pictures')];let loading=0
 const near=(element,margin)=>{const r=element.getBoundingClientRect();return r.bottom>-margin&&r.top<innerHeight+margin}
 const load=()=>{for(const margin of[0,100])for(const group of groups)if(near(group,margin))for(const a of group.querySelectorAll('.pending')){

@@ -70,7 +70,7 @@ function putFile(names: readonly string[], { headers, body }: UploadRequest): Se
 
 async function* formFiles({ names }: Visit, { headers, body }: UploadRequest): AsyncGenerator<SentFile> {
   if (names.length > 0) throw new NodeError('REQUEST_INVALID', 'send the form to the link itself')
-  // Only the bytes of files count against the link's limit, so all others have a limit of their own.
+  // Only the bytes of files count against the link's limit, so the form's other bytes have a limit of their own.
   let spareBytes = formOverheadBytes
   async function* limited(): AsyncGenerator<Uint8Array> {
     for await (const piece of body!()) {

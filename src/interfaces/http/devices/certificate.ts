@@ -1,4 +1,5 @@
-// The certificate of the listener for devices: the configured one, or else one that the peer makes and keeps in its home.
+// The certificate of the listener for devices: the configured one, or else one that the peer makes and keeps in its
+// home directory.
 import { X509Certificate } from 'node:crypto'
 import { isIP, isIPv4 } from 'node:net'
 import type { Clock } from '../../../base/clock.ts'
@@ -48,7 +49,7 @@ export async function certificateFor(
   return { pem: { cert: made, key: made }, x509: new X509Certificate(made), isSelfSigned: true }
 }
 
-/** `host` as in a URL, but without the brackets of an IPv6 address. */
+/** Whether the certificate covers `host`, a DNS name or an IP address without brackets. */
 export function isCertified(x509: X509Certificate, host: string): boolean {
   return (isIP(host) ? x509.checkIP(host) : x509.checkHost(host, { subject: 'never' })) !== undefined
 }

@@ -1,7 +1,7 @@
 // The credentials of a paired device's browser, all derived from the device's secret. Browsers send cookies to every
 // port of a host, so as in src/interfaces/http/sessions.ts, a request needs both a cookie and a pass: a token that the
 // page keeps in the site's storage. Safari deletes that storage after a week without a visit, so a second cookie, which
-// is sent to one path only, gets the pass back.
+// is sent only to `resumePath`, lets the page fetch the pass again.
 import { createHmac } from 'node:crypto'
 import type { FastifyRequest } from 'fastify'
 import { sameText } from '../listen.ts'
@@ -38,7 +38,9 @@ export class Credentials {
     return { cookies, pass: derive(secret, 'pass') }
   }
 
-  /** The key ID that a request claims, and a test of that claim against the device's secret. */
+  /**
+   * The access key ID in the request's cookie, and a function that checks the credentials against that key's secret.
+   */
   claimOf(
     { headers, query }: Request,
     proof: Proof,

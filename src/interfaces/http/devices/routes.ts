@@ -1,5 +1,5 @@
-// The routes of the listener for paired devices: the page, pairing, and the operations and files that a device's key allows. It knows
-// neither the API token nor the owner's sessions.
+// The routes of the listener for paired devices: the page, pairing, and the operations and files that a device's key
+// allows. This listener accepts neither the API token nor the browser sessions of ../sessions.ts.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { listOperations } from '../../../api/operation.ts'
 import { operations, type Peer } from '../../../api/operations.ts'
@@ -26,7 +26,7 @@ const pairingBodyBytesMax = 1_024
 interface RouteDeps {
   peer: LocalPeer
   log: Log
-  /** `name` without port or brackets. */
+  /** Whether this listener answers to the host `name`, which has no port or brackets. */
   isOwnHost: (name: string, request: FastifyRequest) => boolean
 }
 

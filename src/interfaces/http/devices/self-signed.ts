@@ -1,5 +1,6 @@
 // Makes a self-signed X.509 certificate (RFC 5280) for an ECDSA P-256 key. Node.js can only read certificates, so the DER is written
-// here. It has what Apple requires of a TLS server: subject alternative names, `serverAuth`, and at most 825 days of validity.
+// here. The certificate has what Apple requires of a TLS server: subject alternative names, `serverAuth`, and at most
+// 825 days of validity.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { isIPv4 } from 'node:net'
 
@@ -29,7 +30,7 @@ export function selfSigned({ hosts, serial, nowMs }: Subject): string {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const algorithm = sequence(oid('ecdsaWithSha256'))
   const name = sequence(der(0x31, sequence(oid('commonName'), der(0x0c, Buffer.from('potluck')))))
-  // A day early, for a phone whose clock is behind.
+  // The validity begins a day early, for a phone whose clock is behind.
   const fromMs = nowMs - dayMs
   const extensions = sequence(
     extension('basicConstraints', sequence(), { isCritical: true }),
@@ -55,7 +56,7 @@ export function selfSigned({ hosts, serial, nowMs }: Subject): string {
   return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n${key}`
 }
 
-/** Tag, length and content, of less than 64 KiB. */
+/** Encodes one DER value: tag, length and content. The content must be smaller than 64 KiB. */
 function der(tag: number, ...parts: Uint8Array[]): Buffer {
   const content = Buffer.concat(parts)
   const { length } = content

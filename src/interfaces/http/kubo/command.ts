@@ -1,4 +1,5 @@
-// What a command of Kubo's RPC declares, and what it is given. Its answer is one JSON document, lines of JSON, or bytes.
+// The types for declaring a command of Kubo's RPC, and of its input. A command's answer is one JSON document, lines of
+// JSON, or bytes.
 import type { ForeignCall } from '../foreign-call.ts'
 import type { Options } from './options.ts'
 
@@ -16,7 +17,7 @@ export interface Bytes {
 }
 
 export type Command = {
-  /** A read-only key may not call it. */
+  /** Set if the command changes something, so that a read-only access key may not call it. */
   writes?: true
   /** The minimum and maximum number of arguments. By default a command takes none. */
   args?: readonly [least: number, most: number]

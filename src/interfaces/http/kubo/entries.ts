@@ -1,4 +1,5 @@
-// The entries of an `add` request: paths, types, modes and times, as Kubo reads them from the parts.
+// The entries of an `add` request: paths, types, modes and times, as Kubo reads them from the parts of the multipart
+// body.
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../../core/limits.ts'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'
@@ -9,7 +10,7 @@ import type { Part } from './multipart.ts'
 type Attributes = Uploaded['attributes']
 
 export interface AttributeRules {
-  /** For every entry. They take precedence over the entries' own. */
+  /** The mode and time from the request's options. They apply to every entry, and override the entry's own. */
   fixed: Attributes
   preservesMode: boolean
   preservesMtime: boolean

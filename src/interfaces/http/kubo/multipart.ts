@@ -8,10 +8,10 @@ import { invalid } from '../foreign-call.ts'
 export interface Part {
   /** The media type, in lower case. */
   type: string
-  /** The parameters of Content-Disposition, a character for each byte. */
+  /** `name` and `filename` are the parameters of Content-Disposition, decoded as Latin-1. */
   name: string
   filename: string
-  /** Valid until the next part is asked for. */
+  /** The part's bytes, which can be read only until the next part is requested. */
   content: AsyncIterable<Uint8Array>
 }
 

@@ -1,4 +1,5 @@
-// The commands of Kubo's RPC that read content: files, archives, listings, blocks and links, in the forms that Kubo answers with.
+// The commands of Kubo's RPC that read content: files, archives, listings, blocks and DAG links, in Kubo's response
+// formats.
 import { pipeline, Readable } from 'node:stream'
 import { createGzip } from 'node:zlib'
 import { rpcLimits } from '../../../peer/kubo/limits.ts'

@@ -1,4 +1,5 @@
-// The commands of Kubo's RPC that store content. Results are sent only once everything is stored and pinned.
+// The commands of Kubo's RPC that store content. Results are sent only once everything is stored and, if requested,
+// pinned.
 import { codecs, sha256Code } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import {
