@@ -28,12 +28,12 @@ export const problemKinds = [
 export type ProblemKind = (typeof problemKinds)[number]
 
 export const problem = object({
-  id: text('stays the same while the problem lasts'),
-  kind: word(problemKinds, 'later releases may add kinds'),
+  id: text('ID of the problem; stays the same while the problem lasts'),
+  kind: word(problemKinds, 'the kind of problem; later releases may add kinds'),
   message: text('what is wrong'),
   mend: text('what to do about it'),
-  peerId: optional(text<PeerId>('the machine that it concerns')),
-  folder: optional(text('the folder that it concerns')),
+  peerId: optional(text<PeerId>('the machine that the problem concerns')),
+  folder: optional(text('the folder that the problem concerns')),
 })
 export type ProblemInfo = TypeOf<typeof problem>
 
@@ -45,9 +45,9 @@ const tested = object({
       channel: word(alertChannels),
       state: word(
         ['sent', 'failed', 'off', 'unavailable'],
-        'off: it is not configured; unavailable: this machine has no desktop, or no user is logged in to it',
+        'off: the channel is not configured; unavailable: this machine has no desktop, or no user is logged in to it',
       ),
-      why: optional(text('why it failed; never includes the URL')),
+      why: optional(text('why sending the test failed; never includes the URL')),
     }),
   ),
 })

@@ -5,14 +5,14 @@ import { either, flag, list, object, optional, record, type Schema, type TypeOf,
 
 const starts = word(
   ['boot', 'login', 'session'],
-  'boot: with the machine; login: when the user logs in; session: at login, and it stops at logout because lingering was refused',
+  'boot: with the machine; login: when the user logs in; session: at login, and it stops at logout because systemd refused to enable lingering',
 )
 const texts: Schema<readonly string[]> = list(text())
 
 const status = object({
   available: flag('false if this machine has no supported service manager'),
   installed: flag(),
-  enabled: flag('it is installed, and has not been disabled in the service manager'),
+  enabled: flag('the service is installed, and has not been disabled in the service manager'),
   running: flag('the service runs now; false while a peer that was started by hand runs in its place'),
   name: optional(text('name of the service; this and the following fields are present if `available`')),
   file: optional(text('the file that defines the service')),
@@ -28,7 +28,9 @@ export const installedService = object({
   starts,
   user: optional(text('the user that a system service runs as')),
   ports: optional(record(either([text(), texts]), 'settings that were saved because the default ports are in use')),
-  versionedPath: optional(text('a path in the service that an upgrade may remove; if so, reinstall the service')),
+  versionedPath: optional(
+    text('a path in the service file that an upgrade may remove; reinstall the service after such an upgrade'),
+  ),
 })
 export type InstalledService = TypeOf<typeof installedService>
 

@@ -40,12 +40,19 @@ export const member = object({
   state: word<MemberState>(['joined', 'leaving', 'left']),
   role: optional(word(roles, 'absent while the cluster uses no roles, when every member is an admin')),
   liveness: word<Liveness>(['alive', 'suspect', 'dead']),
-  presence: optional(word(['always', 'sometimes'], 'absent until it is set on that machine')),
+  presence: optional(
+    word(
+      ['always', 'sometimes'],
+      'whether the machine is always on or often off; absent until it is set on that machine',
+    ),
+  ),
   lastSeen: optional(text('ISO 8601; the current minute if the member is online; absent if it is not known')),
   zone: text(),
   capacity: count('bytes offered to the cluster'),
   used: nullable(count(), 'bytes stored or reserved; null if not reported'),
-  stored: optional(count('bytes of all its blocks, with those of its own folders, which `used` leaves out')),
+  stored: optional(
+    count('bytes of all blocks on the member, including those of its own folders, which `used` leaves out'),
+  ),
   free: optional(count('bytes left: the smaller of the unused capacity and the free disk space')),
   share: number('fraction of the ring for which this member is the first owner, 0 to 1'),
   latencyMs: optional(number()),
@@ -81,11 +88,11 @@ export const joined = object({
   rendezvous: optional(text('the `rendezvous` setting, if this machine has taken it from the invite')),
   keptRole: optional(text('the role that this member has kept, if the invite is for a different role')),
   visible: optional(visible),
-  members: optional(list(text<PeerId>(), 'the other machines of a new cluster, once connected')),
+  members: optional(list(text<PeerId>(), 'the other machines of the joined cluster, once connected')),
   renamed: optional(
     list(
       object({ from: text(), to: text() }),
-      "this machine's folders whose names the cluster uses; absent until known",
+      "this machine's folders that were renamed because the cluster uses their names; absent until known",
     ),
   ),
 })
@@ -99,7 +106,7 @@ const rotated = object({
     list(
       object({
         id: text(),
-        name: optional(text('if this machine can read it')),
+        name: optional(text('name of the folder, if this machine can read the folder')),
         recoveryKeys: list(text<PeerId>(), 'excluded machines whose recovery keys do not open later changes'),
         readers: list(text<PeerId>(), 'the readers that remain'),
       }),
@@ -133,12 +140,14 @@ const invited = object({
   ),
   role: optional(word(roles, 'present if the invite is a ticket, which works only while this machine is reachable')),
   zone: optional(text('the zone that the invited machine takes')),
-  grants: optional(list(text(), 'with the option `folders`: the names of the private folders that it grants')),
-  expires: optional(text('with the option `folders`: ISO 8601')),
+  grants: optional(
+    list(text(), 'with the option `folders`: the names of the private folders that the invite gives access to'),
+  ),
+  expires: optional(text('with the option `folders`: when the invite expires, ISO 8601')),
   rotated: optional(rotated),
   folders: optional(
     list(
-      object({ name: text(), private: flag(), why: optional(text('why making it private failed')) }),
+      object({ name: text(), private: flag(), why: optional(text('why making the folder private failed')) }),
       'for a friend: the folders that were plain; only those that are private now are copied to the friend',
     ),
   ),
@@ -150,10 +159,16 @@ export type Invited = TypeOf<typeof invited>
 
 const friendPreview = object({
   folders: list(
-    object({ name: text(), conversion: optional(converted), why: optional(text('why it cannot be made private now')) }),
+    object({
+      name: text(),
+      conversion: optional(converted),
+      why: optional(text('why the folder cannot be made private now')),
+    }),
     'the plain folders, and what making each private would affect',
   ),
-  disclosure: optional(text('present while the rendezvous is off: what third parties learn with the public one')),
+  disclosure: optional(
+    text('present while the rendezvous is off: what third parties learn with the public rendezvous'),
+  ),
 })
 export type FriendPreview = TypeOf<typeof friendPreview>
 
@@ -206,12 +221,12 @@ export const clusterOperations = {
     summary: 'Remove a permanently lost member, or stop dialing a hub',
     allows: 'manage',
     positional: positional<[peer: string]>({ peer: text('machine name, peer ID or a suffix of the peer ID') }),
-    options: { acceptLoss: optional(flag('even if the member is the only reader of a private folder')) },
+    options: { acceptLoss: optional(flag('forget the member even if it is the only reader of a private folder')) },
     result: object({ peerId: text<PeerId>(), hub: optional(flag('the peer is a hub, not a member')) }),
   }),
   recover: operation({
     path: 'recover',
-    summary: 'Resume strict operations after a majority of their owners is lost for good',
+    summary: 'Resume strict operations after a majority of the members that store a record is lost for good',
     allows: 'manage',
     options: {
       acceptLoss: optional(flag('accept that writes held only by the lost members are gone; default: only report')),
@@ -248,7 +263,7 @@ export const clusterOperations = {
       convert: optional(
         either(
           [flag(), list(text())],
-          'with `friend`: make all plain folders private, or these; this cannot be undone',
+          'with `friend`: make all plain folders private (true), or only the listed ones; this cannot be undone',
         ),
       ),
       rendezvous: optional(text("with `friend`: change this machine's `rendezvous` setting first")),

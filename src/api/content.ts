@@ -49,7 +49,7 @@ const added = object({
   blocks: count(),
   skipped: count("entries skipped: pipes, sockets, devices and the peer's home directory"),
   hidden: count('entries left out because their names begin with a dot'),
-  misnamed: count('files and folders left out because their names are not UTF-8'),
+  misnamed: count('files and directories left out because their names are not UTF-8'),
   ...copiesReport,
 })
 export type Added = TypeOf<typeof added>
@@ -66,7 +66,7 @@ const got = object({
 export type Got = TypeOf<typeof got>
 
 const entry = object({
-  name: text('name in the folder; with `recursive`, the path below the REF'),
+  name: text('name in the directory; with `recursive`, the path below the REF'),
   cid: text(),
   size: nullable(count(), 'content bytes; null for directories and non-UnixFS data'),
   type: text(),
@@ -104,9 +104,9 @@ export const contentOperations = {
   /** The source is a path on the peer's machine, or a stream. The content is durable when the call returns. */
   add: operation({
     path: 'add',
-    summary: 'Add a file or folder, or the body of the request as one file',
+    summary: 'Add a file or directory, or the body of the request as one file',
     allows: 'write',
-    positional: positional<[source: string | Bytes]>({ path: path('file or folder') }),
+    positional: positional<[source: string | Bytes]>({ path: path('file or directory') }),
     body: 'path',
     options: {
       ...keeping,

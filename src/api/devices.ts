@@ -4,9 +4,9 @@ import { type OptionsOf, operation } from './operation.ts'
 import { flag, list, nullable, type ObjectOf, object, optional, quantity, text, word } from './schema.ts'
 
 const pairing = {
-  otherUrls: list(text(), "the same code at this machine's other addresses"),
+  otherUrls: list(text(), "the same pairing link at this machine's other addresses"),
   name: text('name of the access key that the device gets'),
-  folders: nullable(list(text()), 'what the device can use; null: all folders that are not private'),
+  folders: nullable(list(text()), 'the folders that the device can use; null: all folders that are not private'),
   readOnly: flag(),
   expires: text('ISO 8601'),
   opens: word(['machine', 'home', 'everybody'], 'who can reach the listener, unless a firewall is in the way'),
@@ -20,11 +20,15 @@ export const ui = operation({
   summary: "Create a single-use login link for this peer's web page, or one that pairs a device",
   allows: 'manage',
   options: {
-    pair: optional(flag('pair a device on the local network; the other options and result fields apply only to this')),
-    name: optional(text('name of its access key; default: `phone`, with a number if that is taken')),
-    folders: optional(list(text(), 'default: the folders that exist now and are not private')),
+    pair: optional(
+      flag('pair a device on the local network; the other options and result fields apply only to pairing'),
+    ),
+    name: optional(text("name of the device's access key; default: `phone`, with a number if that is taken")),
+    folders: optional(
+      list(text(), 'the folders that the device may use; default: those that exist now and are not private'),
+    ),
     readOnly: optional(flag('the device cannot change anything')),
-    validMs: optional(quantity('duration', 'how long the code works, milliseconds; default: 10 minutes')),
+    validMs: optional(quantity('duration', 'how long the pairing link works, milliseconds; default: 10 minutes')),
   },
   result: object({
     url: text(),

@@ -6,18 +6,18 @@ const fields = {
   path: text(),
   state: word(
     ['ok', 'readonly', 'missing', 'failed'],
-    'readonly: its blocks count, and it gets no new ones; missing: its marker is not at its path; missing and failed: its blocks do not count',
+    'readonly: the disk is read, but gets no new blocks; missing: the marker file that identifies the disk is not at its path; the blocks of a missing or failed disk do not count as stored',
   ),
-  why: optional(text('why it is not ok')),
-  home: flag('it is the home directory, which is always listed'),
+  why: optional(text('why the state of the disk is not `ok`')),
+  home: flag('true for the home directory, which is always listed'),
   inUse: flag(
-    'new blocks go to it while it is ok; false for the home directory once another disk is added, unless it is added too',
+    'the disk gets new blocks while its state is `ok`; false for the home directory once a disk is added, unless the home directory is added as a disk too',
   ),
-  removing: flag('its blocks are being moved to the other disks'),
-  size: nullable(count('bytes'), 'the limit that was set for it'),
-  used: count('bytes of the blocks on it'),
-  free: count('bytes, within its limit; 0 if it cannot be read'),
-  total: count('bytes: its limit, or the size of its file system; 0 if it cannot be read'),
+  removing: flag('the blocks of this disk are being moved to the other disks'),
+  size: nullable(count('bytes'), 'the size limit that was set for the disk'),
+  used: count('bytes of the blocks on the disk'),
+  free: count('free bytes within the size limit; 0 if the disk cannot be read'),
+  total: count('bytes: the size limit, or else the size of the file system; 0 if the disk cannot be read'),
   sharesWith: list(text(), 'other paths in use on the same file system'),
 }
 const disk = object(fields)
@@ -51,7 +51,7 @@ export const diskOperations = {
   remove: operation({
     path: 'disk/remove',
     summary:
-      'Move the blocks of a disk to the others, and stop using it; a running peer continues if the call is cancelled',
+      'Move the blocks of a disk to the other disks, and stop using it; a running peer continues the move if the call is cancelled',
     allows: 'manage',
     positional: positional<[path: string]>({ path: path('the path of a disk, or the home directory of the peer') }),
     options: { lost: optional(flag('if the disk is missing or has failed, remove it and treat its blocks as lost')) },

@@ -21,12 +21,14 @@ const remedy = object({
     ] as const,
     'docs/reference/monitoring.md describes each; later releases may add actions',
   ),
-  peers: optional(list(text<PeerId>(), 'the machines that it applies to, where they are known')),
+  peers: optional(list(text<PeerId>(), 'the machines that the remedy applies to, if they are known')),
 })
 export type Remedy = TypeOf<typeof remedy>
 
 export const finding = object({
-  cause: text('why; docs/reference/monitoring.md lists the causes, and later releases may add some'),
+  cause: text(
+    'why the data is at risk; docs/reference/monitoring.md lists the causes, and later releases may add some',
+  ),
   level: word(
     ['unsafe', 'unchecked', 'unknown', 'pending', 'note'],
     'unsafe and unchecked need action; unknown and pending resolve without action; a note is an exception to "safe"',

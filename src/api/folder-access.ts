@@ -24,7 +24,7 @@ export const readers = list(
     peerId: text<PeerId>(),
     machine: optional(text('machine name')),
     access: word(['write', 'read']),
-    recoveryKey: flag('it has a recovery key or a kit, which works for as long as it is a reader'),
+    recoveryKey: flag('the machine has a recovery key or a kit, which works for as long as the machine is a reader'),
   }),
   'the machines that can read a private folder',
 )
@@ -49,7 +49,7 @@ export const recoveredFields = {
   changed: optional(text('ISO 8601: the last change in what was recovered')),
   unwritten: optional(text('why recovered files are not in the directory yet; the peer keeps trying')),
   lostFiles: count('files that the holder could not supply completely'),
-  lostPaths: optional(list(text(), 'the first of the files that were not recovered in any version')),
+  lostPaths: optional(list(text(), 'the first few of the files that were not recovered in any version')),
   earlier: optional(
     object(
       { files: count(), paths: list(text(), 'at most 10,000') },
@@ -63,7 +63,7 @@ export type RecoveredFolder = ObjectOf<typeof recoveredFields>
 
 const hidden = object({
   id: text(),
-  name: optional(text('known if the folder was plain before, or if this machine has had its key')),
+  name: optional(text('name of the folder; known if it was plain before, or if this machine has had its key')),
   granted: flag('this machine has been granted access, but the keys or the record of the folder have not arrived'),
   writers: list(text(), 'names of the machines that can grant access'),
 })
@@ -74,7 +74,9 @@ export const accessOperations = {
     path: 'folder/hidden',
     summary: 'List the private folders that this machine cannot read',
     allows: 'read',
-    options: { name: optional(text('only those that may have this name; the members are asked for updates first')) },
+    options: {
+      name: optional(text('only the folders that may have this name; the members are asked for updates first')),
+    },
     gives: 'many',
     result: hidden,
   }),

@@ -12,16 +12,16 @@ export const conversionOptions = {
 const affected = object({
   kind: word(
     ['key', 'device', 'upload link', 'link'],
-    'a link continues to show the plaintext; the others stop working for the folder',
+    'a link continues to show the plaintext; keys, devices and upload links stop working for the folder',
   ),
-  name: text('of a key or device; the REF of a link'),
+  name: text('the name of a key or device, or the REF of a link'),
   peerId: optional(text<PeerId>('the machine that serves a link')),
 })
 export type Affected = TypeOf<typeof affected>
 
 export const converted = object({
-  changed: flag('false if it was private already, or in a dry run'),
-  readers: list(text<PeerId>(), 'the machines that read it; they have seen it unencrypted'),
+  changed: flag('false if the folder was private already, or in a dry run'),
+  readers: list(text<PeerId>(), 'the machines that can read the folder; they have seen it unencrypted'),
   affected: list(affected),
   unasked: list(text<PeerId>(), 'machines that are offline, whose links are not known'),
   locked: optional(flag('the folder has locks: holders keep its unencrypted copies until the locks expire')),

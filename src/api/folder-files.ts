@@ -10,7 +10,7 @@ export const aFile = positional<[name: string, file: string]>({ ...byName.fields
 const entry = object({
   name: text(),
   type: word(['file', 'link', 'folder']),
-  cid: nullable(text(), 'null for an empty folder'),
+  cid: nullable(text(), 'null for an empty directory'),
   size: count('bytes; for a directory, the total of its contents'),
   files: count('for a directory, the total number of files in it'),
   changedMs: integer('time of the last content change, milliseconds since 1970'),
@@ -25,7 +25,10 @@ export const failure = object({ file: text(), code: text('an error code'), messa
 export type FileFailure = TypeOf<typeof failure>
 
 const someFiles = { ...byName.fields, files: list(inFolder, 'at most 5,000; a directory includes its contents') }
-const batch = { done: list(text(), 'the paths that were changed'), failed: list(failure, 'the paths that were not') }
+const batch = {
+  done: list(text(), 'the paths that were changed'),
+  failed: list(failure, 'the paths that could not be changed'),
+}
 
 /** Each of these makes a single change to the folder, however many paths it is given. */
 const batchOperations = {
@@ -34,7 +37,10 @@ const batchOperations = {
     summary: 'Delete several files or directories in one change; they can be restored',
     allows: 'write',
     positional: positional<[name: string, files: string[]]>(someFiles),
-    result: object({ ...batch, atMs: count('pass it to `folder/undelete` as `sinceMs` to undo this') }),
+    result: object({
+      ...batch,
+      atMs: count('time of the deletion; pass it to `folder/undelete` as `sinceMs` to undo the deletion'),
+    }),
   }),
   undelete: operation({
     path: 'folder/undelete',
@@ -90,11 +96,11 @@ export const fileOperations = {
       ),
     },
     result: object({
-      version: text('changes with the contents of the directory and with the order'),
+      version: text('identifies this listing; changes with the contents of the directory and with the sort order'),
       offset: count('position of the first entry'),
       total: count('entries in the directory'),
       files: count('files in the directory and below'),
-      size: count('their bytes'),
+      size: count('total bytes of those files'),
       keepMs: count('how long deleted files are kept, milliseconds'),
       readOnly: optional(text('why the folder cannot be changed through this peer')),
       entries: list(entry),
@@ -120,7 +126,7 @@ export const fileOperations = {
     options: {
       modifiedMs: optional(integer('modification time, milliseconds since 1970; default: now')),
       wait: optional(
-        count('wait until the folder has this many proven copies; default: until it is durable on this peer', {
+        count('wait until the folder has this many proven copies; default: until the file is durable on this peer', {
           minimum: 1,
           maximum: limits.copiesMax,
         }),
@@ -170,12 +176,14 @@ export const fileOperations = {
     path: 'folder/places',
     summary: "Browse directories on the peer's machine, to choose one to share",
     allows: 'manage',
-    positional: positional<[path?: string]>({ path: optional(text("default: the user's home directory")) }),
+    positional: positional<[path?: string]>({
+      path: optional(text('the directory to list; default: the user directory (`~`)')),
+    }),
     result: object({
       path: text(),
       above: nullable(text(), 'parent directory; null at the root'),
       folders: list(
-        object({ name: text(), path: text(), folder: optional(text('the name under which it is shared')) }),
+        object({ name: text(), path: text(), folder: optional(text('the name under which the directory is shared')) }),
       ),
     }),
   }),

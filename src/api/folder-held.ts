@@ -11,7 +11,7 @@ const reason = word(
 
 export const held = object(
   {
-    files: count('directories included'),
+    files: count('number of held files and directories'),
     reasons: list(object({ reason, files: count(), why: text() })),
     paths: list(object({ path: text(), reason }), 'at most 1,000'),
   },
@@ -31,12 +31,12 @@ export type ExistingFiles = TypeOf<typeof existing>
 export const relocated = object(
   {
     path: text('the new directory'),
-    from: text('the previous one'),
-    moved: flag('false if the folder was looked for at the new path instead'),
+    from: text('the previous directory'),
+    moved: flag('true if the files were moved; false if they were expected to be at the new path already'),
     left: optional(flag('true if entries remain in the previous directory')),
     ...existingFiles,
   },
-  'if `path` was given',
+  'the change of directory; present if `path` was given',
 )
 export type Relocated = TypeOf<typeof relocated>
 
@@ -53,7 +53,8 @@ export const heldOperations = {
   }),
   revert: operation({
     path: 'folder/revert',
-    summary: 'Undo held files and the local changes of a receive-only folder; the local files are moved out of it',
+    summary:
+      'Undo held files and the local changes of a receive-only folder; the local files are moved out of the folder',
     allows: 'write',
     positional: byName,
     options: { paths },

@@ -11,7 +11,7 @@ export const merge = operation({
   positional: positional<[name: string, into: string]>({ ...byName.fields, into: text('the folder whose name stays') }),
   result: object({
     name: text(),
-    path: text('its directory; empty if it has none on this machine'),
+    path: text('the directory of the merged folder; empty if it has none on this machine'),
     closed: optional(text('a second directory on this machine, which keeps its files and is no longer synchronized')),
   }),
 })

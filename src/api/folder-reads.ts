@@ -4,7 +4,9 @@ import { operation, positional } from './operation.ts'
 import { count, flag, list, nullable, object, optional, text, word } from './schema.ts'
 
 const aPath = positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) })
-const cid = optional(text('a version of this path, as `folder/versions` lists them; default: the current one'))
+const cid = optional(
+  text('the CID of a version of this path, as `folder/versions` lists them; default: the current one'),
+)
 
 export const readOperations = {
   stat: operation({

@@ -9,7 +9,7 @@ const gap = object({
   path: text(),
   why: word(
     ['thinned', 'missing', 'clock'],
-    '`thinned`: only an earlier version is kept; `missing`: none is; `clock`: a change was made with a wrong clock',
+    '`thinned`: only an earlier version is kept; `missing`: no version from that time or earlier is kept; `clock`: a change was made with a wrong clock',
   ),
   restored: flag('true if the nearest version is restored, false if the file is left as it is'),
 })
@@ -28,7 +28,10 @@ const restored = object({
   leftOut: optional(leftOutFiles),
   lockedAt: optional(text('ISO 8601: the time of the locked state or snapshot on this machine that was restored')),
   changes: optional(
-    list(object({ path: text(), change: word(['added', 'changed', 'deleted']) }), 'of a dry run; at most 10,000'),
+    list(
+      object({ path: text(), change: word(['added', 'changed', 'deleted']) }),
+      'in a dry run, what would change; at most 10,000',
+    ),
   ),
   gaps: optional(
     object({ files: count(), listed: list(gap, 'at most 10,000') }, 'files whose history does not cover that time'),
@@ -60,7 +63,9 @@ export const restoreOperation = operation({
       flag('when restoring in place, restore only deleted files and leave existing ones unchanged'),
     ),
     affectedOnly: optional(
-      flag('when restoring the snapshot of a mass change in place, leave the files that it did not touch unchanged'),
+      flag(
+        'when restoring the snapshot of a mass change in place, leave the files that the mass change did not touch as they are',
+      ),
     ),
     output: optional(text("restore to this path on the peer's machine and leave the folder unchanged")),
     undo: optional(

@@ -5,7 +5,9 @@ import { byName } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
-const local = optional(flag('only this machine keeps it, because a member is outdated or the folder has too many'))
+const local = optional(
+  flag('only this machine keeps the snapshot, because a member needs an upgrade or the folder has too many snapshots'),
+)
 
 const snapshot = object({
   label: text('ends in `@` and an ID if several snapshots have the same label'),
@@ -13,43 +15,45 @@ const snapshot = object({
     ['named', 'monthly', 'yearly', 'massChange'],
     '`massChange` is the state before a mass deletion or rewrite',
   ),
-  at: text('ISO 8601, by the clock of the machine that took it'),
-  machine: text('the machine that took it'),
+  at: text('ISO 8601, by the clock of the machine that took the snapshot'),
+  machine: text('the machine that took the snapshot'),
   files: count(),
-  size: count('bytes of its files; it takes only the space of what differs from the folder'),
+  size: count('bytes of the files in the snapshot; only content that differs from the folder takes extra space'),
   cid: text('CID of its content'),
   lockedUntil: optional(text('ISO 8601: the snapshot cannot be removed before then')),
-  lostFiles: optional(count('its files that cannot be read from any online machine')),
-  unshared: optional(list(finding, 'when it is taken: the changes on this machine that it could not include')),
+  lostFiles: optional(count('files of the snapshot that cannot be read from any online machine')),
+  unshared: optional(
+    list(finding, 'only for a snapshot just taken: the changes on this machine that it could not include'),
+  ),
   local,
 })
 export type SnapshotInfo = TypeOf<typeof snapshot>
 
 const massChange = object({
-  snapshot: text('label of the snapshot that has the state before it'),
-  at: text('ISO 8601: when it began, by the clock of the machine that made it'),
-  machine: text('the machine that made most of it'),
-  files: count('files before it'),
+  snapshot: text('label of the snapshot that has the state before the mass change'),
+  at: text('ISO 8601: when the mass change began, by the clock of the machine that made it'),
+  machine: text('the machine that made most of the mass change'),
+  files: count('number of files before the mass change'),
   deleted: count(),
   rewritten: count(),
-  deletedOnly: flag('restoring with `deletedOnly` undoes it'),
-  undo: text('the command that undoes it, and leaves other files as they are'),
+  deletedOnly: flag('restoring with `deletedOnly` undoes the mass change'),
+  undo: text('the command that undoes the mass change, and leaves other files as they are'),
   local,
 })
 export type MassChange = TypeOf<typeof massChange>
 
 const lockedFields = {
-  size: count('bytes that this machine keeps because of locks, at least'),
-  until: optional(text('ISO 8601: when this machine frees the last of them, at the earliest')),
-  hold: optional(flag('some are under a legal hold, which has no date')),
-  capped: optional(flag("this machine's `lock.max` is shorter than a lock, and ends it early")),
+  size: count('a lower bound of the bytes that this machine keeps because of locks'),
+  until: optional(text('ISO 8601: the earliest time by which this machine may have released all locked data')),
+  hold: optional(flag('some of the data is under a legal hold, which has no end date')),
+  capped: optional(flag("this machine's `lock.max` is shorter than a lock, so the lock ends early here")),
   incomplete: optional(flag('this machine has lost locked blocks, and has not yet fetched them from another member')),
 }
 export const lockedData = object(lockedFields, 'what this machine keeps of the folder because of locks')
 export type LockedData = TypeOf<typeof lockedData>
 
 export const lockedFolder = object({
-  id: text('can be used in place of the name'),
+  id: text('ID of the folder; can be used in place of its name'),
   name: optional(text('absent for a private folder that this machine cannot read')),
   ...lockedFields,
   snapshots: optional(list(snapshot, 'with a folder given: its locked snapshots')),
@@ -57,7 +61,7 @@ export const lockedFolder = object({
     list(
       object({
         label: text('use it like a snapshot label to restore this state'),
-        at: text('ISO 8601: when it arrived here'),
+        at: text('ISO 8601: when this state arrived on this machine'),
         files: optional(count()),
         size: optional(count()),
       }),
@@ -91,7 +95,7 @@ const removed = object({ name: text(), removed: list(text(), 'labels of the snap
 export const snapshotOperations = {
   snapshot: operation({
     path: 'folder/snapshot',
-    summary: 'Keep the present state of a folder until an admin removes it',
+    summary: 'Keep the present state of a folder as a snapshot, until an admin removes the snapshot',
     allows: 'write',
     positional: byLabel,
     options: {

@@ -29,7 +29,7 @@ const placed = object({
 })
 export type PlacedFile = TypeOf<typeof placed>
 
-const offset = count('where to continue; equal to `size` if nothing is left to send')
+const offset = count('the byte offset at which to continue; equal to `size` if nothing is left to send')
 
 export const uploadOperations = {
   uploadCheck: operation({

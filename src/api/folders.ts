@@ -33,7 +33,9 @@ const isPrivate = optional(
   flag('contents, file names and history are encrypted before they leave the machines that can read the folder'),
 )
 
-const yes = optional(flag('create it even if a private folder that this machine cannot read may have the same name'))
+const yes = optional(
+  flag('create the folder even if a private folder that this machine cannot read may have the same name'),
+)
 const download = optional(
   flag('false: fail with DOWNLOAD_NEEDED if files are stored only in a cloud; by default `note` warns of them'),
 )
@@ -51,7 +53,7 @@ const lean = optional(
   flag("the store refers to the directory's files instead of copying them; they do not count as a copy"),
 )
 const only = optional(
-  list(text(), 'paths from the top of the folder to keep on this machine, at most 1,000; `.` is all of it'),
+  list(text(), 'paths from the top of the folder to keep on this machine, at most 1,000; `.` is the whole folder'),
 )
 const missing = list(text(), 'selected paths that are not in the folder now')
 
@@ -65,8 +67,10 @@ const listed = object({
   files: nullable(count(), 'null if the folder is not open on that machine'),
   size: nullable(count('bytes')),
   private: isPrivate,
-  id: optional(text('of a private folder, and of a plain one whose name is ambiguous; it can replace the name')),
-  readOnly: optional(flag('a private folder that this machine can neither change nor grant')),
+  id: optional(
+    text('ID of the folder, usable in place of its name; present if the folder is private or its name is ambiguous'),
+  ),
+  readOnly: optional(flag('a private folder that this machine can neither change nor grant access to')),
 })
 export type ListedFolder = TypeOf<typeof listed>
 
@@ -96,18 +100,18 @@ const retention = {
   keepLimit: optional(
     object(
       { keepMs: count(), keep: text(), machines: list(text()) },
-      'a shorter period that applies until these machines are updated',
+      'a shorter retention period that applies until the listed machines are upgraded',
     ),
   ),
 }
 
 const volume = object({
-  path: text('its mount point in the folder; empty for that of the folder itself'),
+  path: text('where the file system is mounted within the folder; empty for the file system of the top directory'),
   type: text('such as ext4 or FUSE; unknown outside Linux'),
-  probed: flag('false if nothing could be written there, so that the rest is an estimate'),
+  probed: flag('false if nothing could be written there, so that the other fields are estimates'),
   foldsCase: flag('names that differ only in case are one file'),
-  unicode: word(['distinct', 'equivalent', 'rewritten'], 'how it treats the Unicode forms of a name'),
-  modes: flag('it stores permissions'),
+  unicode: word(['distinct', 'equivalent', 'rewritten'], 'how the file system treats the Unicode forms of a name'),
+  modes: flag('the file system stores permissions'),
   timeStepMs: count('the precision of modification times'),
   earliestMs: integer('milliseconds since 1970'),
   latestMs: time,
@@ -116,7 +120,7 @@ const volume = object({
   symlinks: flag(),
   hardLinks: flag(),
   clones: flag(),
-  bulkSync: flag('one call makes all its files durable'),
+  bulkSync: flag('one call flushes all files of the file system to disk'),
   remote: flag('files can change without the watcher noticing'),
 })
 
@@ -140,8 +144,10 @@ export const folderStatus = object({
   converting: optional(converting),
   only: optional(list(text(), 'the paths that this machine keeps; absent if it keeps all')),
   lean,
-  paused: optional(flag('true if it was paused with `folder/pause`')),
-  referenced: optional(count("bytes that the store has only as references to the folder's files; never a copy")),
+  paused: optional(flag('true if the folder was paused with `folder/pause`')),
+  referenced: optional(
+    count("bytes that the store has only as references to the folder's files; they do not count as a copy"),
+  ),
   deselecting: optional(
     object(
       { files: count(), bytes: count(), waitingFor: word(['scan', 'copies', 'removal']) },
@@ -163,7 +169,7 @@ export const folderStatus = object({
         size: count('bytes that only earlier versions have'),
         largest: list(object({ path: text(), size: count('bytes'), versions: count() }), 'at most 5 files'),
       },
-      'with `disk`, and during a shortage',
+      'the space that earlier versions take; present with the option `disk`, and while `shortage` is set',
     ),
   ),
   shortage: optional(
@@ -177,7 +183,10 @@ export const folderStatus = object({
     ),
   ),
   machines: count('machines that have the folder open in a directory, including this one'),
-  holders: list(text<PeerId>(), 'those of `machines` that have all of its content; lean and partial ones are left out'),
+  holders: list(
+    text<PeerId>(),
+    'the machines with the folder open in a directory that have all of its content, except those that keep it lean or only in part',
+  ),
   behind: list(
     object({
       machine: text(),
@@ -205,7 +214,10 @@ export const folderStatus = object({
     ),
   ),
   systemFiles: optional(
-    list(text(), 'patterns of files that this directory does not add; `!PATTERN` in `.potluckignore` overrides one'),
+    list(
+      text(),
+      'patterns of files that are not shared from this directory; `!PATTERN` in `.potluckignore` overrides one',
+    ),
   ),
   localChanges: optional(
     list(
@@ -282,7 +294,7 @@ export const folderOperations = {
   }),
   share: operation({
     path: 'folder/share',
-    summary: 'Share a folder: other machines can open it by its name',
+    summary: 'Share a directory as a folder, which other machines can open by its name',
     allows: 'write',
     positional: positional<[path: string]>({ path: path('the directory to share') }),
     options: {
@@ -310,7 +322,7 @@ export const folderOperations = {
   set: operation({
     path: 'folder/set',
     summary:
-      'Change the retention period, snapshot schedule and read policy of a folder or make it private on all machines, or change lean mode and its directory on this one',
+      'Change the settings of a folder: retention period, snapshot schedule, read policy and privacy on all machines; lean mode and directory on this machine only',
     allows: 'write',
     positional: byName,
     options: {
@@ -320,7 +332,9 @@ export const folderOperations = {
       historyMax: optional(
         quantity('size', 'delete versions beyond this many bytes, on all machines; 0 for no budget'),
       ),
-      path: optional(text('an absolute path: move the folder there, or find it there')),
+      path: optional(
+        text('an absolute path: move the folder there, or use that path if the directory has already been moved'),
+      ),
       reads,
       ...conversionOptions,
     },
@@ -384,9 +398,11 @@ export const folderOperations = {
       file: text(),
       versions: count('number of versions deleted'),
       snapshots: optional(list(text(), 'snapshots that still have earlier content of the path')),
-      lockedSnapshots: optional(list(text(), 'those of them that a lock prevents from being removed')),
+      lockedSnapshots: optional(list(text(), 'those of `snapshots` that a lock prevents from being removed')),
       locked: optional(flag('the folder has locks: holders keep the locked content until the locks expire')),
-      objectVersions: optional(flag('the folder has had S3 versioning, whose versions only S3 deletes')),
+      objectVersions: optional(
+        flag('the folder has had S3 versioning, and those object versions can be deleted only through S3'),
+      ),
     }),
   }),
   remove: operation({
@@ -401,6 +417,6 @@ export const folderOperations = {
     summary: 'Stop synchronizing a folder on this machine; its files stay on disk',
     allows: 'write',
     positional: byName,
-    result: object({ name: text(), path: text('its directory; empty if it had none') }),
+    result: object({ name: text(), path: text('the directory of the folder; empty if it had none') }),
   }),
 }

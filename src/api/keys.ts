@@ -5,7 +5,10 @@ import { flag, list, nullable, object, optional, type TypeOf, text } from './sch
 const fields = {
   name: text(),
   id: text("S3's access key ID, and WebDAV's user name"),
-  folders: nullable(list(text()), 'null: all folders that are not private, and the content APIs'),
+  folders: nullable(
+    list(text()),
+    'the folders that the key can use; null: all that are not private, and also /api/v0 and /pins',
+  ),
   readOnly: flag(),
   appendOnly: optional(flag('the key can add objects over S3, but not replace or delete them')),
   admin: optional(
@@ -13,9 +16,9 @@ const fields = {
   ),
   countsAsAdmin: optional(flag('the key can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('the key belongs to a paired device, and works only on the machine that created it')),
-  maker: text('peer ID of the machine that made it'),
+  maker: text('peer ID of the machine that made the key'),
   made: text('ISO 8601'),
-  problem: optional(text('why it does not work on this machine')),
+  problem: optional(text('why the key does not work on this machine')),
 }
 const key = object(fields)
 export type KeyInfo = TypeOf<typeof key>
@@ -27,7 +30,7 @@ export const keyOperations = {
     allows: 'manage',
     positional: positional<[name: string]>({ name: text('what the key is for') }),
     options: {
-      folders: optional(list(text(), 'limit it to these folders; a private folder must be named here')),
+      folders: optional(list(text(), 'limit the key to these folders; a private folder must be named here')),
       readOnly: optional(flag('the key cannot change anything')),
       appendOnly: fields.appendOnly,
       admin: fields.admin,

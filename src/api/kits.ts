@@ -18,7 +18,7 @@ const fields = {
   machine: optional(text('name of the machine that created the kit')),
   created: text('ISO 8601, by the clock of the machine that created the kit'),
   confirmedBy: list(text<PeerId>()),
-  folders: list(text(), 'the folders that it gets new keys for, among those that this machine reads'),
+  folders: list(text(), 'the folders that the kit gets new keys for, among those that this machine reads'),
 }
 const kit = object(fields)
 export type KitInfo = TypeOf<typeof kit>
@@ -29,9 +29,11 @@ const unreached = list(
 )
 const created = object({
   ...fields,
-  key: text('the secret and the addresses; it is stored nowhere, and cannot be shown again'),
+  key: text(
+    'the key to print, with the secret and the addresses of holders; it is stored nowhere, and cannot be shown again',
+  ),
   holders: list(object({ peerId: text<PeerId>(), address: text() }), 'the addresses in the key'),
-  localOnly: flag('no other machine has an address that is known to work from everywhere'),
+  localOnly: flag('the key has no address of another machine that is known to work from everywhere'),
   unreached,
 })
 export type KitCreated = TypeOf<typeof created>
@@ -39,7 +41,7 @@ export type KitCreated = TypeOf<typeof created>
 const holder = object({
   address: text(),
   peerId: optional(text<PeerId>('the peer that answered at this address')),
-  why: optional(text('why it could not be used')),
+  why: optional(text('why this holder could not be used')),
 })
 export type KitHolder = TypeOf<typeof holder>
 
@@ -89,7 +91,7 @@ export const kitOperations = {
   check: operation({
     path: 'kit/check',
     summary:
-      'Ask the holders whether a kit would restore everything without this machine and its house; fails with RECOVERY_INCOMPLETE if not',
+      'Ask the holders whether a kit would restore everything after the loss of this machine and its house; fails with RECOVERY_INCOMPLETE if not',
     allows: 'manage',
     positional: positional<[key: string]>({ key }),
     options: { from },

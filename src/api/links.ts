@@ -14,7 +14,7 @@ const link = object({
   ref: text('the linked REF, as given'),
   name: text('title shown to visitors'),
   type: word(['file', 'directory']),
-  follows: flag('true if the link follows changes to a name or folder; false for a snapshot'),
+  follows: flag('true if the link follows changes to a name or folder; false if it shows fixed content'),
   password: flag('whether a password is required'),
   made: text('ISO 8601'),
   upload: optional(
@@ -23,7 +23,7 @@ const link = object({
         maxSize: count('total bytes that the link accepts'),
         size: count('bytes received'),
         files: count('files received'),
-        closed: optional(flag('its folder has been removed or made private, so it accepts no files')),
+        closed: optional(flag('the folder has been removed or made private, so the link accepts no files')),
       },
       'present if the link receives files',
     ),
@@ -35,7 +35,7 @@ export type LinkInfo = TypeOf<typeof link>
 export const linkOperations = {
   create: operation({
     path: 'link',
-    summary: 'Create a URL that shows a file or folder to people without potluck, or lets them send files',
+    summary: 'Create a URL that shows a file or directory to people without potluck, or lets them send files',
     allows: 'write',
     positional: byRef,
     options: {
@@ -44,7 +44,7 @@ export const linkOperations = {
       ),
       password: optional(text('password that visitors must enter')),
       name: optional(text('title shown to visitors; default: the last segment of the REF')),
-      asItIsNow: optional(flag('link to a snapshot instead of following changes to the name or folder')),
+      asItIsNow: optional(flag('link to the content as it is now, instead of following changes to the name or folder')),
       upload: optional(flag('receive files into this directory of a shared folder, and show nothing')),
       maxSize: optional(quantity('size', 'with `upload`: total bytes that the link accepts; default: 1 GB')),
     },

@@ -8,15 +8,18 @@ export const mount = object({
   readOnly: flag(),
   state: word(
     ['mounted', 'mounting', 'failed', 'stopped', 'unmounted'],
-    'failed: it is tried again; stopped: it is mounted at the next start; unmounted: it is listed until its changes are shared, and while it has local files',
+    'failed: mounting is retried; stopped: the folder is mounted at the next start; unmounted: the mount stays listed until its changes are shared, and while it has local files',
   ),
-  why: optional(text('why it has failed or stopped')),
+  why: optional(text('why the mount has failed or stopped')),
   staged: nullable(count(), 'changed paths that are not in the folder yet and have no copies; null if unknown'),
-  open: count('of those, files that a program has not closed yet'),
+  open: count('of the staged paths, the files that a program has not closed yet'),
   stagedWhy: optional(text('why the staged changes cannot be shared')),
   localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
   stranded: optional(
-    list(text(), 'the first of those that no rule excludes: fragments, and files under a read-only mount'),
+    list(
+      text(),
+      'the first few files in `localIn` that no ignore rule excludes, such as incomplete files and files under a read-only mount',
+    ),
   ),
 })
 export type MountInfo = TypeOf<typeof mount>

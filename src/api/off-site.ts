@@ -9,9 +9,9 @@ const missing = object({
   count: count('number of folders or pins'),
   cause: word(
     ['plain', 'excluded', 'single', 'room', 'failing', 'zones', 'away', 'copying'],
-    'plain: the other zones have only storage machines; excluded: their machines keep no copies of it; single: one copy is wanted; room: they are full; failing: they fail to have their copy proven; zones: unnamed or misspelled zones take the copies; away: they do not answer; copying: the copy is being made',
+    'why the machines of other zones have no copy. plain: they are all storage machines, and the content is not private; excluded: they keep no copies of this content; single: only one copy is wanted; room: they are full; failing: they fail to prove their copy; zones: unnamed or misspelled zones take the copies; away: they do not answer; copying: the copy is being made',
   ),
-  accepted: flag('it does not count against `safety`, because the user chose it or could not change it'),
+  accepted: flag('the missing copy does not count against `safety`, because the user chose it or could not change it'),
   message: text(),
   mend: optional(text('suggested fix')),
 })
@@ -19,7 +19,7 @@ export type OffSiteLack = TypeOf<typeof missing>
 
 const warning = object({
   kind: word(['unnamed', 'case', 'unreported']),
-  peers: list(text<PeerId>(), 'the machines that it concerns'),
+  peers: list(text<PeerId>(), 'the machines that the warning concerns'),
   message: text(),
   mend: text('suggested fix'),
 })
@@ -27,7 +27,7 @@ export type ZoneWarning = TypeOf<typeof warning>
 
 export const offSite = object(
   {
-    zones: list(text(), 'the zones that can keep copies; those that differ only in case are one'),
+    zones: list(text(), 'the zones that can keep copies; names that differ only in case count as one zone'),
     missing: list(missing, 'what has no proven copy in a second zone; empty while there is only one zone'),
     warnings: list(warning),
   },

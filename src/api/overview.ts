@@ -31,7 +31,9 @@ const sample = object({
   at: text('ISO 8601'),
   used: count("bytes in this peer's store"),
   free: nullable(count('free bytes on its disk')),
-  available: optional(count('in the current sample: bytes that it can still store, the smaller of quota and disk')),
+  available: optional(
+    count('in the current sample: bytes that the peer can still store, the smaller of quota and disk'),
+  ),
 })
 export type SpaceSample = TypeOf<typeof sample>
 

@@ -29,14 +29,16 @@ import {
 const reachability = object({
   kind: word(['direct', 'relayed', 'unreachable', 'unknown'], 'unknown until reachability has been tested'),
   addresses: addresses('addresses that this peer announces'),
-  relays: list(text<PeerId>(), 'relays where it has a reservation now'),
-  mapped: flag('whether a router maps a port to it'),
+  relays: list(text<PeerId>(), 'relays where this peer has a reservation now'),
+  mapped: flag('whether a router maps a port to this peer'),
   why: text('how this peer is reached, and what to do about it if it is not'),
-  trouble: optional(object({ what: text(), mend: text() }, 'the two halves of `why`, if it is unreachable')),
+  trouble: optional(
+    object({ what: text(), mend: text() }, '`why` split into the problem and its fix, if this peer is unreachable'),
+  ),
 })
 
 const relaying = object({
-  serving: flag('whether it grants reservations now'),
+  serving: flag('whether this peer grants relay reservations now'),
   reservations: count('peers that have a reservation here'),
   circuits: count('connections that run through this peer now'),
   relayedBytes: count('bytes relayed since the start, in both directions'),
@@ -61,13 +63,13 @@ const waiting = object(
         why: text(),
         pins: count(),
         cause: optional(cause),
-        copies: optional(count('the fewest copies of any of them')),
+        copies: optional(count('the lowest number of copies among these pins')),
       }),
       'the most common reasons',
     ),
     unreached: list(text<PeerId>(), 'members that did not reply; the count may be incomplete'),
   },
-  'under-replicated pins in the cluster that cannot currently get more replicas; members only',
+  'under-replicated pins in the cluster that cannot currently get more replicas; present only if this peer is a member',
 )
 
 const worker = object({
@@ -105,7 +107,7 @@ export const peerStatus = object({
   safety: optional(checked),
   findings: optional(list(finding, 'the findings that determine `safety`, the most urgent first')),
   offSite: optional(offSite),
-  mounts: optional(list(mount, 'on this machine')),
+  mounts: optional(list(mount, 'the mounts on this machine')),
   locked: optional(list(lockedFolder, 'what this machine keeps because of locks')),
   addresses: optional(addresses()),
   reachability: optional(reachability),
@@ -121,7 +123,10 @@ export const peerStatus = object({
   voting: optional(
     object(
       {
-        state: word(['available', 'waiting', 'lost'], '`waiting` for absent voters, or `lost` until `recover`'),
+        state: word(
+          ['available', 'waiting', 'lost'],
+          '`waiting`: too many voters are offline; `lost`: a majority is gone for good, and `recover` is needed',
+        ),
         voters: list(text<PeerId>()),
         absent: list(text<PeerId>()),
       },

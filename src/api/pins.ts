@@ -16,14 +16,14 @@ export type PlaceInfo = TypeOf<typeof place>
 
 export const cause = word(
   ['members', 'away', 'room', 'failing'],
-  'the kind of `why`. members: every member that can hold it does; away: members are offline; room: members are full; failing: a holder cannot fetch its copy, or the copy fails verification',
+  'why there are too few copies. members: every member that can hold a copy has one; away: members are offline; room: members are full; failing: a holder cannot fetch its copy, or the copy fails verification',
 )
 
 export const lostFields = {
   files: count('current files that cannot be read completely from any online machine'),
   versions: count('earlier versions that cannot be read completely from any online machine'),
-  paths: list(text(), 'the first of these files'),
-  away: list(text<PeerId>(), 'machines that are offline and may still have them'),
+  paths: list(text(), 'the first few of the unreadable files'),
+  away: list(text<PeerId>(), 'machines that are offline and may still have the unreadable files'),
   earlier: optional(
     list(
       object({ path: text(), at: text('ISO 8601; a time at which the file had that version') }),
@@ -50,7 +50,7 @@ export const replication = object({
   ),
   wanted: count('requested copies'),
   copies: count('proven copies of the least-replicated block, on online machines'),
-  copiesWithAway: count('the same, counting machines whose copy was proven before they went offline'),
+  copiesWithAway: count('like `copies`, but also counting machines whose copy was proven before they went offline'),
   holders: list(text<PeerId>(), 'online machines with a proven copy of every block'),
   tolerates,
   groups: count('number of block groups'),
@@ -67,7 +67,10 @@ export const pin = object({
   since: optional(text('creation time, ISO 8601')),
   copies: count('requested replicas'),
   held: count('confirmed replicas of every block'),
-  holders: list(text<PeerId>(), 'members that hold a complete replica or, if it is spread, a confirmed part of one'),
+  holders: list(
+    text<PeerId>(),
+    'members that hold a complete replica or, if the pin is split among members, a confirmed part of one',
+  ),
   tolerates,
   open: optional(count('for a shared folder: machines that have it open and are not among the holders')),
   state: word(
@@ -115,10 +118,10 @@ export const preview = object({
 export type PreviewInfo = TypeOf<typeof preview>
 
 const orphan = object({
-  id: text('the same on every machine'),
-  cid: optional(text('of a pin, if this machine knows it')),
+  id: text('ID of the orphan; the same on every machine'),
+  cid: optional(text('the CID of a pin, if this machine knows it')),
   label: optional(text('display name; absent for a private folder')),
-  peerId: text<PeerId>('the machine that keeps it'),
+  peerId: text<PeerId>('the machine that keeps the orphan'),
   size: count('bytes'),
 })
 export type OrphanInfo = TypeOf<typeof orphan>
@@ -156,20 +159,28 @@ export const pinOperations = {
     summary: "List the cluster's pins and this peer's local pins",
     allows: 'read',
     gives: 'many',
-    options: { removed: optional(flag('list removed and expired pins that can be restored instead')) },
+    options: {
+      removed: optional(flag('instead of the current pins, list the removed and expired ones that can be restored')),
+    },
     result: pin,
   }),
   pinOrphans: operation({
     path: 'pin/orphans',
-    summary: 'List, restore or release copies that had no record when their machine returned from a long absence',
+    summary:
+      'List, restore or release orphans: copies of which the cluster had no record when their machine returned from a long absence',
     allows: 'manage',
     options: {
       restore: optional(text('the ID of an orphan to replicate again')),
       release: optional(text('the ID of an orphan to delete on all machines that answer; cannot be undone')),
     },
-    result: object({ orphans: list(orphan, 'those that remain on the machines that answered') }),
+    result: object({ orphans: list(orphan, 'the orphans that remain on the machines that answered') }),
   }),
-  gc: operation({ path: 'gc', summary: 'Delete blocks that no pin needs', allows: 'write', result: collected }),
+  gc: operation({
+    path: 'gc',
+    summary: 'Delete blocks that no pin or folder needs',
+    allows: 'write',
+    result: collected,
+  }),
   verify: operation({
     path: 'verify',
     summary: 'Check every stored block against its hash',

@@ -36,7 +36,7 @@ const finding = object({
   paper: optional(
     word(
       ['unprinted', 'outdated', 'unrecorded'],
-      'unprinted: no recovery key was ever shown, and there is no kit; outdated: no kit has the present address of a machine that would survive; unrecorded: the key or kit is from an earlier release, which did not record that',
+      'unprinted: no recovery key was ever shown, and there is no kit; outdated: no kit has the present address of a machine that would survive; unrecorded: the key or kit is from an earlier release, which did not record whether it was printed',
     ),
   ),
 })
@@ -46,7 +46,7 @@ const folder = object({
   name: text(),
   private: flag(),
   holders: list(text(), 'the surviving machines that have a proven copy of some or all of its data'),
-  complete: flag('together they have all data that is stored for it; `findings` lists what would be lost even so'),
+  complete: flag('together, `holders` have all stored data of the folder; `findings` lists what would be lost even so'),
 })
 export type RiskFolder = TypeOf<typeof folder>
 

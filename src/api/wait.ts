@@ -21,7 +21,7 @@ export const waitReason = object({
   peers: optional(list(text<PeerId>(), 'the machines being waited for')),
   files: optional(count()),
   bytes: optional(count()),
-  paths: optional(list(text(), 'the first of the files')),
+  paths: optional(list(text(), 'the first few of the affected files')),
   copies: optional(count('proven copies on online machines')),
   wanted: optional(count('requested copies')),
   why: optional(text('an error message')),
@@ -30,8 +30,8 @@ export type WaitReason = TypeOf<typeof waitReason>
 
 const settledFolder = object({
   name: text(),
-  path: nullable(text(), 'null if it has no directory on this machine'),
-  cid: nullable(text(), 'of its content; null while it is empty'),
+  path: nullable(text(), 'null if the folder has no directory on this machine'),
+  cid: nullable(text(), 'CID of the content; null while the folder is empty'),
   files: count(),
   copies: count('proven copies of the least-replicated block'),
 })

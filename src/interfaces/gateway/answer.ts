@@ -73,7 +73,10 @@ export async function answer(
   }
   const location = uriRedirectOf(address.url)
   if (location) return await send({ status: 301, headers: { location } })
-  throw new Refused(404, 'this is a gateway: /ipfs/CID shows content, and /ipns/NAME what a name points at')
+  throw new Refused(
+    404,
+    'this is a gateway: /ipfs/CID shows content, and /ipns/NAME shows the content that an IPNS name points to',
+  )
 }
 
 /** The URL that the client requested. X-Forwarded headers are trusted only from loopback, in an open network. */
@@ -124,7 +127,7 @@ async function serve(
 /** A redirect. Its body explains it to users of programs that do not follow redirects. */
 function movedTo(location: string): Reply {
   const headers = { location, vary: 'Accept', 'content-type': 'text/plain; charset=utf-8' }
-  return { status: 301, headers, body: `this is at ${location} ('curl -L' goes there)\n` }
+  return { status: 301, headers, body: `this is at ${location} ('curl -L' follows the redirect)\n` }
 }
 
 async function recordReply(

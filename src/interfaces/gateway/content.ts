@@ -93,7 +93,7 @@ async function replyWith(
   const data = dataFormat(found)
   if (data) return dataReply(reader, found, data)
   if (found.type === 'directory') {
-    if (format && !asked.isLenient) throw otherFormat(asked, `${found.cid} is a folder`)
+    if (format && !asked.isLenient) throw otherFormat(asked, `${found.cid} is a directory`)
     return await folderReply(reader, found)
   }
   return await fileReply(reader, found, found, name ?? '')
@@ -156,7 +156,7 @@ async function fileAt(reader: RequestContext, ref: Ref): Promise<Reply> {
 async function fileReply(reader: RequestContext, found: Resolved, file: Resolved, name: string): Promise<Reply> {
   const { signal, asked } = reader
   const node = unixfsOf(file.block)
-  if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a folder`)
+  if (node.type === 'directory' || node.type === 'shard') throw new Refused(404, `${file.cid} is a directory`)
   if (node.type === 'node')
     throw new Refused(
       406,

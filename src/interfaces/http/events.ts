@@ -12,7 +12,11 @@ export function serveEvents(app: FastifyInstance, peerFor: (request: FastifyRequ
   let streams = 0
   app.get(eventsPath, async (request, reply) => {
     if (streams >= httpLimits.eventStreamsMax)
-      throw new NodeError('API_FAILED', `${streams} pages are open already: close some`, { retryable: true })
+      throw new NodeError(
+        'API_FAILED',
+        `${streams} pages or other event streams are open already, which is the limit; close some`,
+        { retryable: true },
+      )
     const last = request.headers['last-event-id'] ?? (request.query as Record<string, unknown>).since
     const peer = peerFor(request)
     const gone = new AbortController()

@@ -32,7 +32,8 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
 }
 
 const otherSite = 'this API does not answer other web sites'
-const hostReplaced = "the reverse proxy must pass on the browser's Host header, and it must be in page.origins"
+const hostReplaced =
+  "the reverse proxy must pass on the browser's Host header, and the proxy's URL must be in page.origins"
 
 const refused = (refusal: string): Entrance => ({ kind: 'refused', refusal })
 

@@ -56,7 +56,7 @@ export async function openRoutingServer(
   // The specification prescribes 400 for an unknown path and 501 for an unsupported method.
   app.setNotFoundHandler((request, reply) =>
     request.method === 'GET' || request.method === 'HEAD'
-      ? refuse(reply, 400, 'there is no such path: this is an index of the Delegated Routing V1 HTTP API')
+      ? refuse(reply, 400, 'there is no such path: this server offers only the Delegated Routing V1 HTTP API')
       : refuse(reply, 501, `${request.method} is not supported for this path`),
   )
   routeRouting(app, deps, { hubs: false })

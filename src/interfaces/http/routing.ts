@@ -42,7 +42,8 @@ export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: 
   app.get<{ Params: { cid: string } }>('/routing/v1/providers/:cid', async (request, reply) => {
     const cid = cidOf(request.params.cid)
     const filters = filtersOf(request.query as Record<string, unknown>)
-    if (!cid || !filters) return refuse(reply, 422, cid ? 'a filter is too long' : 'this is not a CID')
+    if (!cid || !filters)
+      return refuse(reply, 422, cid ? 'a filter is too long, or there are too many' : 'this is not a CID')
     await sendRecords(deps, { request, reply, list: 'Providers', filters }, async function* (signal) {
       for await (const provider of index.providers(cid, { hubs, signal })) yield providerRecord(provider)
     })
@@ -51,7 +52,8 @@ export function routeRouting(app: FastifyInstance, deps: RoutingDeps, { hubs }: 
   app.get<{ Params: { peer: string } }>('/routing/v1/peers/:peer', async (request, reply) => {
     const peer = readPeerId(request.params.peer)
     const filters = filtersOf(request.query as Record<string, unknown>)
-    if (!peer || !filters) return refuse(reply, 422, peer ? 'a filter is too long' : 'this is not a PeerId')
+    if (!peer || !filters)
+      return refuse(reply, 422, peer ? 'a filter is too long, or there are too many' : 'this is not a PeerId')
     await sendRecords(deps, { request, reply, list: 'Peers', filters }, async function* (signal) {
       const found = await index.peer(peer, { signal })
       if (found) yield peerRecord(found)
@@ -149,7 +151,8 @@ async function putIpns(
 ): Promise<FastifyReply> {
   const name = nameOf(request.params.name)
   if (!name) return refuse(reply, 400, 'this is not an IPNS name of an Ed25519 key')
-  if (!(request.body instanceof Uint8Array)) return refuse(reply, 406, `send it with 'Content-Type: ${ipnsRecord}'`)
+  if (!(request.body instanceof Uint8Array))
+    return refuse(reply, 406, `send the IPNS record with 'Content-Type: ${ipnsRecord}'`)
   try {
     await index.publishIpns(name, request.body)
     return reply.send()

@@ -75,7 +75,7 @@ export class Protocols {
       .filter((other) => other.peer === peer && other.id === id)
       .toArray().length
     if (dialing + (online.host.network.openStreams?.(peer, id) ?? 0) >= protocolLimits.streamsMax) {
-      const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open; one ends when both sides have closed their writable`
+      const why = `${protocolLimits.streamsMax} streams of ${id} to this peer are open, which is the limit; a stream ends when both sides have closed their writable`
       throw new NodeError('REQUESTS_FULL', why, { retryable: true })
     }
     requireMayTalkTo(online, peer)
@@ -105,7 +105,7 @@ export class Protocols {
     // error.
     const streamsMax = 2 * protocolLimits.streamsMax
     const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
-    handling.catch((error) => log.warn(`${id} is not served: ${sentenceOf(error)}`))
+    handling.catch((error) => log.warn(`the handler of ${id} could not be registered: ${sentenceOf(error)}`))
     return () => void this.#turns.run(id, async () => (await handling)()).catch(() => {})
   }
 }

@@ -90,7 +90,8 @@ export class Channel<Theirs extends object> {
   #send(message: Message, bytes?: Uint8Array): void {
     if (this.#socket.destroyed) return
     const encoded = Buffer.from(JSON.stringify(message))
-    if (encoded.byteLength > mountLimits.messageBytesMax) throw new RangeError('a message of the mount is too large')
+    if (encoded.byteLength > mountLimits.messageBytesMax)
+      throw new RangeError('a message between the mount and its peer is too large')
     this.#socket.cork()
     this.#socket.write(frameOf([encoded]))
     if (bytes) this.#socket.write(bytes, (error) => error || free(bytes))

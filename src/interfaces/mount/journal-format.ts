@@ -41,7 +41,8 @@ export function recordsOf(places: Iterable<Place>): PathRecord[] {
 export function replay(text: string, boot: string | undefined): { records: PathRecord[]; isDamaged: boolean } {
   const lines = text.split('\n').map(decodeLine)
   const head = lines[0] && 'version' in lines[0] ? lines[0] : undefined
-  if (head && head.version > journalVersion) throw new Error('its staged changes were written by a newer potluck')
+  if (head && head.version > journalVersion)
+    throw new Error("the mount's staged changes were written by a newer potluck")
   const synced = lines.reduce((most, line) => (line && 'synced' in line ? line.synced : most), 0)
   const valid = lines.slice(0, boot !== undefined && head?.boot === boot ? -1 : synced)
   const all = valid.flatMap((line) => (line && 'records' in line ? line.records : []))

@@ -160,7 +160,10 @@ export function headersToStore(headers: ReadonlyMap<string, string>): StoredHead
     encodedBytes += name.length + Buffer.byteLength(value) + 6
   }
   if (userBytes > s3Limits.userMetadataBytesMax || encodedBytes > s3Limits.headerBytesMax)
-    throw new S3Error('MetadataTooLarge', 'an object has at most 2 KiB of metadata, and 3.5 KiB with its other headers')
+    throw new S3Error(
+      'MetadataTooLarge',
+      'an object can have at most 2 KiB of metadata, and 3.5 KiB with its other headers',
+    )
   return kept
 }
 

@@ -64,7 +64,10 @@ async function lockNewBucket(call: S3Call): Promise<void> {
 function requireBucketName(name: string): void {
   const isDnsName = name.split('.').every((label) => /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(label))
   if (name.length < 3 || name.length > 63 || !isDnsName || /^\d+(\.\d+){3}$/.test(name))
-    throw new S3Error('InvalidBucketName', 'the name of a new bucket is a DNS name of 3 to 63 lowercase characters')
+    throw new S3Error(
+      'InvalidBucketName',
+      'the name of a new bucket must be a DNS name of 3 to 63 lowercase characters',
+    )
 }
 
 export async function deleteBucket(call: S3Call): Promise<Reply> {

@@ -92,7 +92,7 @@ export function chooseParts(listed: readonly ListedPart[], stored: readonly Uplo
     for (const algorithm of algorithms) {
       const given = texts.get(`Checksum${algorithm}`)
       if (given && (checksum?.algorithm !== algorithm || given !== base64(checksum.digest)))
-        throw new S3Error('InvalidPart', `part ${number} has another checksum`)
+        throw new S3Error('InvalidPart', `part ${number} was not uploaded with the listed checksum`)
     }
     return { ...part, checksum }
   })

@@ -36,7 +36,7 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
   const document = await readDocument(call.body(), 'Delete')
   const deletions = childrenOf(document, 'Object').map(deletionOf)
   if (deletions.length < 1 || deletions.length > s3Limits.deletesMax)
-    throw malformedXml(`a request deletes between 1 and ${s3Limits.deletesMax} objects`)
+    throw malformedXml(`a request must list between 1 and ${s3Limits.deletesMax} objects`)
   const isQuiet = childrenOf(document, 'Quiet').some((quiet) => textOf(quiet).trim() === 'true')
   const bypasses = asksToBypass(call)
   const resultOf = async (deletion: Deletion): Promise<Markup | undefined> => {

@@ -40,7 +40,7 @@ export function policyOf(encoded: string): Policy {
       first[0] !== '$' ||
       typeof second !== 'string'
     )
-      throw invalid('a condition compares a $field with a string by eq or starts-with')
+      throw invalid('a policy condition must compare a $field with a string by eq or starts-with')
     policy.conditions.push({ name: first.slice(1).toLowerCase(), value: second, isPrefix: kind !== 'eq' })
   }
   return policy
@@ -59,7 +59,7 @@ function parsed(encoded: string): { expiration?: unknown; conditions?: unknown }
 function triplesOf(condition: unknown): unknown[][] {
   if (Array.isArray(condition) && condition.length === 3) return [condition]
   const pairs = typeof condition === 'object' && !Array.isArray(condition) ? Object.entries(condition ?? {}) : []
-  if (pairs.length === 0) throw invalid('a condition is an object with a field, or a list of three values')
+  if (pairs.length === 0) throw invalid('a policy condition must be an object with a field, or a list of three values')
   return pairs.map(([name, value]) => ['eq', `$${name}`, value])
 }
 

@@ -42,7 +42,7 @@ export async function expiryHeader(bucket: Bucket, object: ObjectInfo): Promise<
 export function lifecycleRulesIn(document: XmlElement): LifecycleRule[] {
   const given = new Children(document, 'Rule').groups('Rule', ruleNames)
   if (given.length < 1 || given.length > bucketLimits.rulesMax)
-    throw malformedXml(`a bucket has between 1 and ${bucketLimits.rulesMax} lifecycle rules`)
+    throw malformedXml(`a configuration must have between 1 and ${bucketLimits.rulesMax} lifecycle rules`)
   const rules = given.map(ruleOf)
   if (new Set(rules.map(({ id }) => id)).size < rules.length) throw invalid('two rules have the same ID')
   return rules
@@ -69,14 +69,15 @@ function ruleOf(given: Children, position: number): LifecycleRule {
     throw new S3Error('InvalidRequest', 'uploads and delete markers cannot be selected by tags or size')
   const id = given.text('ID') || hash('sha256', JSON.stringify([position, rule])).slice(0, 20)
   if (id.length > s3Limits.ruleIdCharactersMax)
-    throw invalid(`the ID of a rule has at most ${s3Limits.ruleIdCharactersMax} characters`)
+    throw invalid(`the ID of a rule can have at most ${s3Limits.ruleIdCharactersMax} characters`)
   return { id, ...rule }
 }
 
 function filterOf(rule: Children): Pick<LifecycleRule, 'isUnfiltered' | 'prefix' | 'tags' | 'sizeAbove' | 'sizeBelow'> {
   const filter = rule.group('Filter', `And ${conditionNames}`)
   if (rule.has('Prefix') === rule.has('Filter')) throw malformedXml('a rule needs either a Filter or a Prefix')
-  if (filter?.has('And') && filter.size > 1) throw malformedXml('a Filter with And has all its conditions inside it')
+  if (filter?.has('And') && filter.size > 1)
+    throw malformedXml('a Filter with And must have all its conditions inside the And')
   const conditions = filter?.group('And', conditionNames) ?? filter ?? rule
   const [sizeAbove, sizeBelow] = [conditions.integer('ObjectSizeGreaterThan'), conditions.integer('ObjectSizeLessThan')]
   if ((sizeAbove ?? 0) < 0 || (sizeBelow ?? Infinity) <= (sizeAbove ?? 0))

@@ -27,7 +27,7 @@ import { commitObject, copySource, requireLength, requireLockable, writtenHeader
 export async function createUpload(call: S3Call): Promise<Reply> {
   const { request, uploads } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
-    throw notImplemented('a condition on the creation of an upload, and not on its completion,')
+    throw notImplemented('If-Match or If-None-Match in CreateMultipartUpload')
   const note = uploadNoteOf(request, call.grant.id)
   const bucket = await call.bucket('write')
   await requireLockable(bucket, note)

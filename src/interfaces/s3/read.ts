@@ -86,9 +86,10 @@ function requestedPart(
   if (!query.has('partNumber')) return undefined
   if (headers.has('range')) throw new S3Error('InvalidRequest', 'a request cannot have both a range and a part number')
   const parts = partsOf(attributes, sizeBytes)
-  if (!parts) throw notImplemented('reading a part of an object with so many different part sizes')
+  if (!parts) throw notImplemented('reading a part of an object whose part sizes were not stored')
   const part = parts[partNumberOf(query.get('partNumber')) - 1]
-  if (!part) throw new S3Error('InvalidPart', `the object has only ${parts.length} parts`)
+  if (!part)
+    throw new S3Error('InvalidPart', `the part number is too high; the object's last part is number ${parts.length}`)
   return part
 }
 

@@ -56,7 +56,7 @@ export function parseObjectPath(path: string): { bucket: string; key: string } {
 
 export function checkedKey(key: string): string {
   if (Buffer.byteLength(key) > s3Limits.keyBytesMax)
-    throw new S3Error('KeyTooLongError', `a key has at most ${s3Limits.keyBytesMax} bytes`)
+    throw new S3Error('KeyTooLongError', `an object key can have at most ${s3Limits.keyBytesMax} bytes`)
   return key
 }
 

@@ -75,7 +75,7 @@ function checked(tags: Tags, countMax: number = bucketLimits.tagsMax): Tags {
   if (new Set(tags.map(({ name }) => name)).size < tags.length) throw invalidTag('two tags have the same key')
   for (const { name, value } of tags) {
     if (name === '' || name.length > nameMax || value.length > valueMax)
-      throw invalidTag(`the key of a tag has 1 to ${nameMax} characters, and its value at most ${valueMax}`)
+      throw invalidTag(`the key of a tag must have 1 to ${nameMax} characters, and its value at most ${valueMax}`)
     if (/\p{Cc}/u.test(name + value)) throw invalidTag('a tag cannot contain control characters')
   }
   return tags.toSorted((a, b) => (a.name < b.name ? -1 : 1))

@@ -45,7 +45,8 @@ export async function get(call: DavCall): Promise<void> {
     sentBytes += bytes.length
     await call.write(bytes)
   }
-  if (sentBytes !== length) throw new Refusal(502, 'the file is shorter than the folder says')
+  if (sentBytes !== length)
+    throw new Refusal(502, 'the content of the file does not have the size that the folder lists for it')
   response.end()
 }
 

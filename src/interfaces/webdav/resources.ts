@@ -92,7 +92,7 @@ export function requireCreatable({ names, parent }: Resource): void {
 
 export function requireBelowTop({ names }: Resource): void {
   if (names.length === 0)
-    throw new Refusal(403, "a folder cannot be moved, replaced or removed here; see 'potluck folder'")
+    throw new Refusal(403, "a folder cannot be moved, replaced or removed through WebDAV; see 'potluck folder'")
 }
 
 /** The change that makes an implicit parent directory explicit. Otherwise it would vanish with its last entry. */

@@ -36,7 +36,8 @@ export async function put(call: DavCall): Promise<void> {
   const isNew = await call.change(async (resource) => {
     // Check again, because conditions and locks may have changed during the upload.
     await requireWritable(call, resource)
-    if (resource.folder.options.id !== before.folder.options.id) throw new Refusal(409, 'the folder was replaced')
+    if (resource.folder.options.id !== before.folder.options.id)
+      throw new Refusal(409, 'another folder took this name during the upload; the file was not saved')
     await store(call, resource, fileItem(call, resource, content, mtimeMs))
     return !resource.entry
   })

@@ -64,7 +64,10 @@ function requireOwnOrigin(request: FastifyRequest, { isOwnHost }: RouteDeps): vo
   const { host = '', origin } = request.headers
   const [, ipv6, name = ipv6] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/.exec(host.toLowerCase()) ?? []
   if (name === undefined || !isOwnHost(name, request))
-    throw new NodeError('ACCESS_DENIED', "potluck does not answer to this name; the setting 'devices.url' adds one")
+    throw new NodeError(
+      'ACCESS_DENIED',
+      "potluck does not answer to this host name; to allow it, put its URL in the setting 'devices.url'",
+    )
   if (origin !== undefined && origin !== `https://${host}`)
     throw new NodeError('ACCESS_DENIED', 'potluck does not answer other web sites')
 }
