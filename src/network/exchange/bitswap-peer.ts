@@ -141,7 +141,8 @@ export class BitswapPeer {
 
   /** Discards the queues and notifies waiting suppliers, after a disconnect or an error. */
   drop(reason: unknown): void {
-    const error = reason instanceof Error ? reason : new ExchangeError('CLOSED', 'the peer is gone')
+    const error =
+      reason instanceof Error ? reason : new ExchangeError('CLOSED', 'the Bitswap exchange with the peer has ended')
     this.#dropped.abort(error)
     this.#dropped = new AbortController()
     this.#answers.clear()

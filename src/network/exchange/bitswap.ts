@@ -67,7 +67,8 @@ export class Bitswap implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelTimer?.()
     await this.#scope.close()
-    for (const peer of [...this.#peers.keys()]) this.#drop(peer, new ExchangeError('CLOSED', 'the exchange closes'))
+    for (const peer of [...this.#peers.keys()])
+      this.#drop(peer, new ExchangeError('CLOSED', 'the block exchange is shutting down'))
   }
 
   async #serve(channel: Channel): Promise<void> {
@@ -80,7 +81,7 @@ export class Bitswap implements AsyncDisposable {
       while (await incoming.next(exchangeLimits.bitswapMessageBytesMax, receive)) this.#watchWants()
       await channel.close()
     } catch (error) {
-      log.debug(`Bitswap with ${peer}: ${sentenceOf(error)}`)
+      log.debug(`a Bitswap stream from ${peer} failed: ${sentenceOf(error)}`)
       throw error
     }
   }

@@ -109,6 +109,6 @@ export async function askHave(channel: Channel, cid: CID, options: Abortable): P
     const size = await new ByteReader((each) => channel.read(each)).varint(options)
     return size > 0
   } finally {
-    channel.abort(new ExchangeError('CLOSED', 'the question is answered'))
+    channel.abort(new ExchangeError('CLOSED', 'the query for a block has ended'))
   }
 }

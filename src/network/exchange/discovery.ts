@@ -114,7 +114,7 @@ export class Discovery {
     try {
       for await (const provider of this.#deps.findProviders(cid, { signal })) this.#found(provider)
     } catch (error) {
-      if (!signal.aborted) this.#deps.log.debug(`looking up ${cid}: ${sentenceOf(error)}`)
+      if (!signal.aborted) this.#deps.log.debug(`the search for providers of ${cid} failed: ${sentenceOf(error)}`)
     }
   }
 

@@ -167,7 +167,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
       findProviders: isSealed(root) ? async function* () {} : findProviders,
       members: () => members().filter(({ peer }) => this.#mayAsk(peer, root)),
       connect: async (provider: PeerInfo, events: SupplierEvents, more: Abortable) => {
-        if (!this.#mayAsk(provider.peer, root)) throw new ExchangeError('CLOSED', 'it stores only encrypted blocks')
+        if (!this.#mayAsk(provider.peer, root))
+          throw new ExchangeError('CLOSED', 'a storage machine exchanges only encrypted blocks')
         return await this.#connect(provider, events, more)
       },
       pacing,
@@ -261,7 +262,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     if (channel.protocol === blocksProtocol)
       return this.#idle.lend(new MovingSupplier({ network, reopen }, channel, counted))
     // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
-    channel.abort(new ExchangeError('CLOSED', 'not needed'))
+    channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
     return this.#bitswap.supplier(provider.peer, counted)
   }
 }

@@ -29,14 +29,14 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
   const silent = lines.filter((peer) => !lackers.includes(peer))
   const useless = [...failed, ...wrong]
   const counts: [count: number, what: string][] = [
-    [lacking, 'lack it'],
+    [lacking, lacking === 1 ? 'lacks it' : 'lack it'],
     [silent.length, `sent nothing (${silent.slice(0, 3).join(', ')})`],
     [useless.length, `failed (${useless.slice(0, 3).join('; ')})`],
   ]
   const told = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
   const found = lacking + silent.length + useless.length
   const nobody = lost ? `the last provider was lost (${lost}) and no other was found` : 'no provider was found'
-  const who = found === 0 ? nobody : `of ${found} providers ${told.join(' and ')}`
+  const who = found === 0 ? nobody : `of ${found} ${found === 1 ? 'provider' : 'providers'} ${told.join(' and ')}`
   const blocks = `${report.blocks} ${report.blocks === 1 ? 'block' : 'blocks'} (${formatSize(report.bytes)})`
   const kept =
     report.blocks > 0 ? ` ${blocks} fetched so far will be reused: run the same command again to resume.` : ''
@@ -47,6 +47,6 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
 /** The progress note of a stalled fetch: the number of suppliers or the last one lost, and the time remaining. */
 export function waiting({ found, lost, leftMs }: { found: number; lost: string | undefined; leftMs: number }): string {
   const left = `giving up in ${formatTime(leftMs)}`
-  if (found > 0) return `${found} found, but no data is arriving, ${left}`
+  if (found > 0) return `${found} ${found === 1 ? 'provider' : 'providers'} found, but no data is arriving, ${left}`
   return lost ? `lost ${lost}; looking for others, ${left}` : `no provider found yet, ${left}`
 }

@@ -103,7 +103,7 @@ export class Providers {
     } catch (error) {
       this.#dialing.delete(peer)
       if (this.#isClosed) return
-      this.#deps.log.debug(`${peer} cannot supply: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`cannot fetch blocks from ${peer}: ${sentenceOf(error)}`)
       this.refuse(peer, sentenceOf(error))
     }
     this.#deps.onDialed()

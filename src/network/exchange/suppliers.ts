@@ -128,7 +128,7 @@ export class Suppliers {
   drop(window: SupplierWindow, reason: string): void {
     const { peer } = window.supplier
     if (!this.has(window)) return
-    this.#deps.log.debug(`${peer} no longer supplies: ${reason}`)
+    this.#deps.log.debug(`stopped fetching blocks from ${peer}: ${reason}`)
     if (this.#isProvider(window)) this.#lost = `${peer}: ${reason}`
     this.#remove(window)
     this.#providers.refuse(peer, reason)

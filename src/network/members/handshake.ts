@@ -236,7 +236,7 @@ export class Handshakes extends WakeableWorker {
       const redial = { firstMs: times.redialFirstMs, mostMs: times.redialMostMs }
       const dueMs = clock.monotonicMs() + withJitter(backOffMs(failures, redial), random)
       this.#tries.set(peer, { failures, dueMs })
-      if (!signal.aborted) log.debug(`${peer} is not connected: ${sentenceOf(error)}`)
+      if (!signal.aborted) log.debug(`could not connect to ${peer} as a member: ${sentenceOf(error)}`)
     }
     // Other peers may be waiting for a free dial slot.
     this.wake()

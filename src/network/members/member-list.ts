@@ -319,7 +319,7 @@ export class MemberList {
     if (isNews) this.#reportDuplicate()
     if (!claims) return
     log.info(
-      `this peer has been a member before, as incarnation ${claim.incarnation}: continuing with a higher incarnation number`,
+      `this peer has been a member before: the cluster has a membership entry for it (number ${claim.incarnation}) that its home directory lacks; replacing the entry with a newer one`,
     )
     this.#outbidding = claim.incarnation + outbidBy
     this.refute(this.#outbidding)

@@ -291,14 +291,18 @@ export class Members implements Membership, AsyncDisposable {
     const some = peers.slice(0, memberLimits.probeHelpers)
     const tell = (signal: AbortSignal) =>
       Promise.allSettled(some.map((peer) => this.#reconciling.with(peer, { signal })))
-    await withDeadline(this.#deps.clock, memberTimes.leaveNoticeMs, 'telling other members', tell).catch(() =>
-      this.#deps.log.debug('some members could not be notified immediately'),
-    )
+    await withDeadline(
+      this.#deps.clock,
+      memberTimes.leaveNoticeMs,
+      'sending a membership change to other members',
+      tell,
+    ).catch(() => this.#deps.log.debug('some members did not confirm a membership change in time'))
   }
 
   async #answer(request: Request, from: PeerId): Promise<Uint8Array> {
     if (request.kind === 'hello') return this.#handshakes.answer(request, from)
-    if (!this.proven(from)) throw new MembersError('NOT_PROVEN', 'prove first that you hold the secret of this cluster')
+    if (!this.proven(from))
+      throw new MembersError('NOT_PROVEN', 'request refused: the sender has not proven its membership')
     if (request.kind === 'ping') return this.#probing.answerPing(request.rumours, from)
     this.#probing.heard(from)
     if (request.kind === 'ask') return await this.#probing.answerAsk(request)
@@ -311,7 +315,7 @@ export class Members implements Membership, AsyncDisposable {
     try {
       this.#probing.receiveRumours(rumours.decode(bytes))
     } catch (error) {
-      this.#deps.log.debug(`gossip of ${from}: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`could not process a membership broadcast from ${from}: ${sentenceOf(error)}`)
     }
   }
 

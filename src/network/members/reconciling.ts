@@ -39,7 +39,7 @@ export class Reconciling implements Worker {
   }
 
   status(): string {
-    return `knows ${counted(this.#deps.memberList.entries.size, 'peer')}; compared ${counted(this.#compared, 'time')} since the start`
+    return `knows ${counted(this.#deps.memberList.entries.size, 'peer')}; compared member lists ${counted(this.#compared, 'time')} since the start`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -312,7 +312,7 @@ async function addressesInDht(node: Libp2p, id: ReturnType<typeof libp2pPeerId>,
 function closeOthers(node: Libp2p, kept: ReadonlySet<PeerId>): void {
   for (const connection of node.getConnections())
     if (!kept.has(remotePeerOf(connection)))
-      connection.abort(new NetError('OTHER_NETWORK', 'this peer was excluded from the cluster'))
+      connection.abort(new NetError('OTHER_NETWORK', 'the remote peer is not a recipient of the new cluster secret'))
 }
 
 interface LocalParts extends Pick<Node, 'node' | 'ownCopy'> {
@@ -384,7 +384,9 @@ async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const limit = new AbortController()
   const stopping = node.stop()
   const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(() => {})
-  await Promise.race([stopping, givenUp]).catch((error) => log.debug(`stopping the network: ${sentenceOf(error)}`))
+  await Promise.race([stopping, givenUp]).catch((error) =>
+    log.debug(`could not stop the network cleanly: ${sentenceOf(error)}`),
+  )
   limit.abort()
   for (const connection of node.getConnections()) connection.abort(new Error('this peer is stopping'))
 }

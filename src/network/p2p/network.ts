@@ -205,7 +205,7 @@ export class Libp2pNetwork implements Network {
     try {
       await handler(channel)
     } catch (error) {
-      this.#log.debug(`${channel.protocol} from ${channel.peer}: ${sentenceOf(error)}`)
+      this.#log.debug(`serving ${channel.protocol} for ${channel.peer} failed: ${sentenceOf(error)}`)
       channel.abort(error instanceof Error ? error : new Error(String(error)))
     }
   }

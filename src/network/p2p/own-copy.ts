@@ -42,7 +42,7 @@ export class OwnCopy extends WakeableWorker {
   constructor({ clock, log }: { clock: Clock; log: Log }, identity: Uint8Array) {
     super()
     this.#clock = clock
-    this.#listeners = new Listeners(log, 'copies of this home')
+    this.#listeners = new Listeners(log, 'copies of this home directory')
     this.#self = peerIdOf(identity)
     this.#signature = privateKeyOf(identity).sign(signedByNoise(this.noiseKey))
   }
@@ -102,7 +102,13 @@ export class OwnCopy extends WakeableWorker {
       this.#node!.transportManager.dial(multiaddr(`${place}/p2p/${this.#self}`), { signal: limit })
     this.#answers.delete(place)
     // The dial always fails, because libp2p rejects its own PeerId. By then `secured` has recorded the answer.
-    await withDeadline(this.#clock, times.dialMs, 'looking for a copy', dial, signal ? { signal } : {}).catch(() => {})
+    await withDeadline(
+      this.#clock,
+      times.dialMs,
+      'looking for a copy of this peer',
+      dial,
+      signal ? { signal } : {},
+    ).catch(() => {})
     signal?.throwIfAborted()
     const answer = this.#answers.get(place)
     this.#answers.delete(place)

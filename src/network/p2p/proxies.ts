@@ -46,7 +46,7 @@ export class Proxies {
     if (this.#hasWarned) return
     this.#hasWarned = true
     this.#log.warn(
-      `${ip} acts as a reverse proxy, and its clients share one limit; if it is yours, add it to the setting 'proxies'`,
+      `${ip} acts as a reverse proxy, so all its clients count as one client for rate and connection limits; if it is yours, add it to the setting 'proxies'`,
     )
   }
 }

@@ -183,7 +183,8 @@ export class Ledger implements Rights {
       const news: Statement[] = []
       for (const bytes of given) {
         const result = this.#check(graph, bytes, from)
-        if (typeof result === 'string') this.#deps.log.debug(`a statement from ${from} was dropped: ${result}`)
+        if (typeof result === 'string')
+          this.#deps.log.debug(`a statement about rights from ${from} was dropped: ${result}`)
         else if (result) news.push(result)
       }
       if (news.length > 0 && accepts(graph.state)) await this.#commit(graph, news)
@@ -227,7 +228,7 @@ export class Ledger implements Rights {
 const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
   'no admin': `only an admin can change roles; ${memberAdvice.findAdmins}`,
   'last admin': `this is the last admin; ${memberAdvice.addAdminFirst}`,
-  forgotten: 'this machine was forgotten, and can join again only with a new invite',
+  forgotten: 'that machine was forgotten, and can join again only with a new invite',
   'no member': 'only an admin or a member can read or share a private folder',
   'no writer': 'only a machine that can write to this private folder can change who reads it',
   'last writer': `this is the last machine that can write to the folder; ${folderAdvice.grantFirst}`,
@@ -235,5 +236,5 @@ const refusals: Record<Refusal | 'unknown parent' | 'too many', string> = {
   'no kit': 'there is no such recovery kit',
   'no maker': `only an admin or the machine that made a recovery kit can revoke it; ${memberAdvice.findAdmins}`,
   'unknown parent': 'this change to access rights depends on an earlier change that this machine has not received',
-  'too many': 'this machine has reached its limit of changes to roles and access rights',
+  'too many': 'this machine or its cluster has reached its limit of changes to roles and access rights',
 }

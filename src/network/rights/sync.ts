@@ -65,7 +65,7 @@ export class LedgerSync extends WakeableWorker {
   }
 
   status(): string {
-    return `has ${counted(this.#deps.ledger.all().length, 'statement')}; ${counted(this.#behind().length, 'connected machine')} may lack some`
+    return `has ${counted(this.#deps.ledger.all().length, 'statement')} about rights; ${counted(this.#behind().length, 'connected machine')} may lack some`
   }
 
   /** Forgets a peer's sync state when it connects or disconnects: it may have been restored or upgraded. */

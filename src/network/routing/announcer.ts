@@ -181,7 +181,7 @@ class AnnouncingWorker extends WakeableWorker {
   }
 
   async #announce(roots: Root[], region: Region, signal: AbortSignal): Promise<void> {
-    this.#doing = `announcing ${roots.length}`
+    this.#doing = `announcing ${counted(roots.length, 'root')}`
     const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
     const told = await sendProviderRecords(this.#deps, { roots, region }, options)
     // The region's remaining roots use the next nearest servers. If half of the servers failed, explore it again.

@@ -41,7 +41,9 @@ export function providerSearch(deps: SearchDeps): FindProviders {
       yield { peer: deps.self, addresses: deps.network.addresses().map(withoutPeerId), via: 'own' }
     }
     const { controller, detach } = linkedController(signal)
-    const cancel = deps.clock.timer(times.lookUpMs, () => controller.abort(new Error('the search took long enough')))
+    const cancel = deps.clock.timer(times.lookUpMs, () =>
+      controller.abort(new Error('the search for providers timed out')),
+    )
     try {
       for await (const provider of search(deps, cid, controller.signal)) {
         yield provider
@@ -84,7 +86,8 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
         news.resolve()
       }
     } catch (error) {
-      if (!signal.aborted) deps.log.debug(`looking for ${cid} by way of ${via}: ${sentenceOf(error)}`)
+      if (!signal.aborted)
+        deps.log.debug(`the search for providers of ${cid} failed at the source '${via}': ${sentenceOf(error)}`)
     }
     searching--
     news.resolve()

@@ -66,7 +66,7 @@ export class Follower extends WakeableWorker {
   }
 
   status(): string {
-    return `sent ${counted(this.#announced, 'record')} to servers that had become nearer`
+    return `sent ${counted(this.#announced, 'provider record')} to DHT servers that lacked them`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -144,7 +144,8 @@ export class Follower extends WakeableWorker {
     )
       return false
     const lookUp = (each: AbortSignal): Promise<boolean> => dht.listsSelf!(key, { signal: each })
-    if (await withDeadline(clock, times.lookUpMs, 'looking up a sample', lookUp, { signal })) return false
+    if (await withDeadline(clock, times.lookUpMs, 'checking an announcement in the DHT', lookUp, { signal }))
+      return false
     this.#resentAtMs.set(prefix, clock.monotonicMs())
     return true
   }

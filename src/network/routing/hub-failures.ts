@@ -43,7 +43,7 @@ function whatIsWrong(error: unknown): string {
     return 'does not speak HTTP there: is the port right?'
   // `fetch` blocks the well-known ports of other protocols.
   if (sentenceOf(deepest(error)) === 'bad port')
-    return 'is not reachable: nothing is sent over HTTP to that port; is it right?'
+    return 'is not reachable: Node.js blocks HTTP requests to that port; is the port right?'
   return `is not reachable: ${others[code] ?? sentenceOf(deepest(error))}`
 }
 

@@ -138,7 +138,7 @@ export class HubIndex {
       if (port !== undefined) this.#ports.set(peer, port)
       return port
     } catch (error) {
-      this.#deps.log.debug(`the hub ${peer} does not say where its index is: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`could not get the HTTP port of the hub ${peer}: ${sentenceOf(error)}`)
       return undefined
     }
   }

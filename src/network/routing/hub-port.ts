@@ -37,10 +37,10 @@ export async function askHubPort(
     try {
       return await new ByteReader((each) => channel.read(each)).varint({ signal })
     } finally {
-      channel.abort(new Error('the question is answered'))
+      channel.abort(new Error('the query for the port has ended'))
     }
   }
-  const port = await withDeadline(clock, times.askMs, `asking ${peer} for its index`, ask, options)
+  const port = await withDeadline(clock, times.askMs, `asking ${peer} for its HTTP port`, ask, options)
   if (port > portMax) throw garbage(`it says that its port is ${port}`)
   return port === 0 ? undefined : port
 }

@@ -26,7 +26,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht, Signer, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
-import { formatTime } from '../../core/units.ts'
+import { counted, formatTime } from '../../core/units.ts'
 import { RoutingError } from './errors.ts'
 import { positionOfPeer } from './keyspace.ts'
 import { routingLimits, routingTimes } from './limits.ts'
@@ -166,7 +166,7 @@ export class Ipns extends WakeableWorker {
     if (!this.#published) return `${this.#own.value} waits for a server of the DHT`
     const { servers, dueMs } = this.#published
     const inMs = Math.max(0, dueMs - this.#deps.clock.nowMs())
-    return `${this.#own.value} is published at ${servers} servers; again in ${formatTime(inMs)}`
+    return `${this.#own.value} is published at ${counted(servers, 'server')}; again in ${formatTime(inMs)}`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -234,7 +234,7 @@ export class Ipns extends WakeableWorker {
         good.push(await verifyIpnsRecord(bytes, peer, { signer, nowMs: clock.nowMs() }))
       } catch (error) {
         if (codeOf(error) === 'IPNS_EXPIRED') expired = error
-        else log.debug(`a server has a bad record of ${peer}: ${sentenceOf(error)}`)
+        else log.debug(`ignored an invalid IPNS record of ${peer}: ${sentenceOf(error)}`)
       }
     }
     // Another lookup may have found a newer record during verification.
@@ -253,7 +253,7 @@ function requireLifetime(lifetimeMs: number): void {
   if (!(lifetimeMs >= least && lifetimeMs <= routingTimes.ipnsLifetimeMostMs))
     throw new RoutingError(
       'LIFETIME_INVALID',
-      `a record is valid for ${formatTime(least)} at least and 100 years at most`,
+      `an IPNS record must be valid for ${formatTime(least)} at least and 100 years at most`,
     )
 }
 

@@ -43,7 +43,7 @@ export class NewRoots extends WakeableWorker {
 
   status(): string {
     return this.#waiting.length === 0
-      ? 'nothing is new'
+      ? 'no new root waits to be announced'
       : `${counted(this.#waiting.length, 'new root waits', 'new roots wait')}`
   }
 

@@ -1,5 +1,6 @@
 // Sends provider records to DHT servers, for announcer.ts, new-roots.ts and follower.ts. Each server receives all its
 // roots in one call, and a failing server does not affect the others.
+
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -7,6 +8,7 @@ import type { Log } from '../../base/log.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Dht } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
 import type { Region } from './explore.ts'
 import { routingTimes } from './limits.ts'
 import { type Announced, afterAnnouncing, assign, nextSlotMs, type Root, type Server, tagOf } from './sweep.ts'
@@ -60,14 +62,16 @@ export async function sendProviderRecords(
       for (const root of roots) reached.get(root)!.push(tag)
     } catch (error) {
       signal.throwIfAborted()
-      log.debug(`${server.peer} did not receive the announcement of ${keys.length} roots: ${sentenceOf(error)}`)
+      log.debug(
+        `${server.peer} did not confirm the announcement of ${counted(keys.length, 'root')}: ${sentenceOf(error)}`,
+      )
       failed.push(server)
       told.delete(server.peer)
     }
   })
   const nowMs = clock.nowMs()
   const announced: Announced = { nowMs, wanted, slotMs: nextSlotMs(region.slot, phase, nowMs) }
-  log.debug(`announced ${roots.length} roots to ${rootsOf.size - failed.length} servers`)
+  log.debug(`announced ${counted(roots.length, 'root')} to ${counted(rootsOf.size - failed.length, 'server')}`)
   return {
     roots: Array.from(reached, ([root, holders]) => ({ ...afterAnnouncing(root, holders.length, announced), holders })),
     servers: rootsOf.size,

@@ -312,7 +312,7 @@ test('if the only provider stalls, the fetch fails in bounded time and reports w
   const startMs = world.clock.monotonicMs()
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, new RegExp(`${dag.root}: of 1 providers 1 sent nothing .staller`))
+  assert.match(failure.message, new RegExp(`${dag.root}: of 1 provider 1 sent nothing .staller`))
   const tookMs = world.clock.monotonicMs() - startMs
   assert.ok(tookMs < times.dialMs + times.stallMs + times.lookUpMs, `${tookMs} ms`)
 })
@@ -360,7 +360,7 @@ test('the error names or counts the providers that are dead or lack the content'
   const fetcher = await world.peer('fetcher')
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, /of 2 providers 1 lack it and 1 failed \(dead: .* refuses connections\)/)
+  assert.match(failure.message, /of 2 providers 1 lacks it and 1 failed \(dead: .* refuses connections\)/)
 })
 
 test('dead providers, however many, do not keep a live one from being asked', async () => {

@@ -231,7 +231,7 @@ test('a withdrawn root is not announced again, even if withdrawn during its anno
   const { signal } = new AbortController()
   const step = announcer.worker.step(signal)
   await clock.settle()
-  assert.equal(announcer.worker.status(), 'announced 0 of 2 roots; announcing 2')
+  assert.equal(announcer.worker.status(), 'announced 0 of 2 roots; announcing 2 roots')
   await announcer.withdraw(dropped)
   gate.resolve()
   await step

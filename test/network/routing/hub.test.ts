@@ -231,7 +231,7 @@ test('connection, DNS, HTTP, TLS and certificate failures each have their own me
   const { port } = gone.address() as AddressInfo
   gone.close()
   assert.match(await wrong(`http://127.0.0.1:${port}`), /is not reachable: connection refused/)
-  assert.match(await wrong('http://127.0.0.1:9'), /nothing is sent over HTTP to that port/)
+  assert.match(await wrong('http://127.0.0.1:9'), /blocks HTTP requests to that port/)
   const noise = createTcpServer((socket) => socket.on('error', () => {}).end('SSH-2.0-OpenSSH\r\n'))
   assert.match(await wrong(await listening(noise)), /does not speak HTTP there/)
   const plain = await says('{}')

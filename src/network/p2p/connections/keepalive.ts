@@ -71,13 +71,19 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     const limitMs = isVital(connection) ? networkTimes.pingVitalMs : networkTimes.pingMs
     this.#pinging.add(connection.id)
     try {
-      connection.rtt = await withDeadline(clock, limitMs, 'waiting for a ping', (each) => ping(connection, each), {
-        signal,
-      })
+      connection.rtt = await withDeadline(
+        clock,
+        limitMs,
+        'waiting for the answer to a ping',
+        (each) => ping(connection, each),
+        {
+          signal,
+        },
+      )
     } catch (error) {
       if (signal.aborted || connection.status !== 'open') return
       this.#closed++
-      log.debug(`a connection that did not answer is closed: ${sentenceOf(error)}`)
+      log.debug(`closing a connection that did not answer a ping: ${sentenceOf(error)}`)
       connection.abort(error as Error)
     } finally {
       this.#pinging.delete(connection.id)

@@ -143,7 +143,7 @@ export class Libp2pDht implements Dht {
     if (multihashes.length === 0) return
     const addresses = this.#node.getMultiaddrs().map((address) => multiaddr(bareAddress(address)).bytes)
     if (addresses.length === 0)
-      throw new NetError('NO_DHT_SERVERS', 'this peer has no address to announce: let it listen on one')
+      throw new NetError('NO_DHT_SERVERS', "this peer has no address to announce: add one to the setting 'listen'")
     const entry = providerEntry(this.#node.peerId.toMultihash().bytes, addresses)
     const usual = multihashes.filter(isSha256Key)
     const others = multihashes.filter((key) => !isSha256Key(key))
@@ -274,7 +274,11 @@ export class Libp2pDht implements Dht {
           async (signal) => {
             await channel.write([...messages, findNodeMessage(batch[0]!)], { signal })
             if (!(await answers.frame(networkLimits.dhtMessageBytesMax, { signal })))
-              throw new NetError('STREAM_BROKEN', `${server.peer} does not take announcements`, { retryable: true })
+              throw new NetError(
+                'STREAM_BROKEN',
+                `${server.peer} closed the stream without confirming the DHT announcements`,
+                { retryable: true },
+              )
           },
           options,
         )

@@ -1,11 +1,13 @@
 // Looks up this peer's own position in the DHT, so that it and the servers near it know each other: as soon as any server
 // is known, and again when peers that started at the same time have settled. kad-dht does so once, a second after the
 // start, then every five minutes: a peer whose first connection comes later would stay unknown until then.
+
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { Dht } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
 export class SelfLookup implements Worker {
@@ -23,7 +25,7 @@ export class SelfLookup implements Worker {
   }
 
   status(): string {
-    return `knows ${this.#dht.size()} servers of the DHT`
+    return `knows ${counted(this.#dht.size(), 'server')} of the DHT`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -118,12 +118,13 @@ export function ipnsValidator(
 ): (key: Uint8Array, value: Uint8Array) => Promise<void> {
   return async (key, value) => {
     const publisher = ipnsPeerOf(key)
-    if (!publisher) throw new NetError('VALUE_REFUSED', 'the key of the value does not name an Ed25519 key')
+    if (!publisher)
+      throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: its name is not an Ed25519 public key')
     const verify = (bytes: Uint8Array) => verifyIpnsRecord(bytes, publisher, { signer, nowMs: clock.nowMs() })
     const record = await verify(value)
     const kept = await storedValue(datastore, prefix, key)
     if (kept && (await isNewer(verify(kept), record)))
-      throw new NetError('VALUE_REFUSED', 'this peer keeps a newer record')
+      throw new NetError('VALUE_REFUSED', 'the IPNS record was refused: this peer keeps a newer record')
   }
 }
 

@@ -76,7 +76,8 @@ export class Door {
   async receive(channel: Channel): Promise<void> {
     const socket = new Tunnel(channel, 'inbound')
     const closed = new Promise((resolve) => socket.addEventListener('close', resolve))
-    if (!(await this.intercept(socket))) socket.abort(dropped('it is no visitor'))
+    if (!(await this.intercept(socket)))
+      socket.abort(dropped('the forwarded connection is not a request that this peer serves'))
     await closed
   }
 
@@ -85,7 +86,7 @@ export class Door {
     const closed = new AbortController()
     const { signal } = closed
     const leave = this.#waiting.enter(socket)
-    const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('it was not accepted in time')))
+    const cancel = clock.timer(doorLimits.acceptMs, () => socket.abort(dropped('its request was not accepted in time')))
     const stopWaiting = () => {
       leave()
       cancel()
@@ -133,7 +134,8 @@ function peekFirstByte(socket: MultiaddrConnection): Promise<number | undefined>
 function onlyStream(muxer: StreamMuxer, socket: MultiaddrConnection): Promise<Stream> {
   return new Promise((resolve) => {
     let streams = 0
-    const onStream = (stream: Stream) => (streams++ === 0 ? resolve(stream) : socket.abort(dropped('a second stream')))
+    const onStream = (stream: Stream) =>
+      streams++ === 0 ? resolve(stream) : socket.abort(dropped('the remote peer opened a second stream'))
     muxer.addEventListener('stream', ({ detail }) => onStream(detail))
   })
 }

@@ -82,5 +82,6 @@ async function join(visitor: Channel, target: Channel, signal: AbortSignal): Pro
 /** The visitor's side. Afterwards the channel leads to the door of `peer`. Throws PROTOCOL_UNSUPPORTED. */
 export async function askToForward(channel: Channel, peer: PeerId, signal: AbortSignal): Promise<void> {
   await channel.write([frameOf([Buffer.from(peer)])], { signal })
-  if (!(await channel.read({ signal }))) throw new NetError('PROTOCOL_UNSUPPORTED', 'it does not forward to that peer')
+  if (!(await channel.read({ signal })))
+    throw new NetError('PROTOCOL_UNSUPPORTED', 'the member does not forward to that peer')
 }

@@ -57,7 +57,7 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
   } catch (error) {
     socket?.abort(error as Error)
     options.signal?.throwIfAborted()
-    log.debug(`connecting from outside the cluster to ${address}: ${sentenceOf(error)}`)
+    log.debug(`connecting from outside the cluster to ${address} failed: ${sentenceOf(error)}`)
     if (error instanceof NetError)
       throw new NetError(error.code, `cannot use ${isPunched ? 'the rendezvous' : address}: ${error.message}`)
     throw new NetError('DIAL_FAILED', dialFailure(error, `${address}`).message, { retryable: true, cause: error })

@@ -59,7 +59,7 @@ async function exchangeGreetings(socket: MultiaddrConnection, signal: AbortSigna
     // Check the first byte separately: a refusal is shorter than the greeting, so reading all of it could hang.
     for (const expected of [greeting.subarray(0, 1), greeting.subarray(1)]) {
       const received = await stream.read({ bytes: expected.byteLength, signal })
-      if (!sameBytes(received.subarray(), expected)) throw new Error('another greeting')
+      if (!sameBytes(received.subarray(), expected)) throw new Error('the remote side sent an unexpected greeting')
     }
   } catch (cause) {
     signal.throwIfAborted()

@@ -22,7 +22,9 @@ export function reopenGossipStreams({ node, identify, clock, log }: GossipStream
     const open = node.getConnections(peer).filter(({ status, limits }) => status === 'open' && !limits)
     const [best] = open.sort((a, b) => Number(b.direct) - Number(a.direct))
     if (!best) return
-    identify(best).catch((error: unknown) => log.debug(`no gossip with ${peer}: ${sentenceOf(error)}`))
+    identify(best).catch((error: unknown) =>
+      log.debug(`could not reopen the broadcast stream to ${peer}: ${sentenceOf(error)}`),
+    )
   }
   const onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>) => {
     const key = remotePeer.toString()

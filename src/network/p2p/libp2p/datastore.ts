@@ -69,7 +69,8 @@ export class TableDatastore extends BaseDatastore {
       )
     const owner = recordOwner(name)
     if (owner !== undefined && this.#valueOf(name) === undefined) {
-      if (!this.#hasRoom(owner)) throw new Error(`no more records are taken from ${owner}`)
+      if (!this.#hasRoom(owner))
+        throw new Error(`no more records are taken from ${owner}: the limit on DHT provider records is reached`)
       this.#count(owner, 1)
     }
     if (name.startsWith(peersPrefix)) {
@@ -90,7 +91,7 @@ export class TableDatastore extends BaseDatastore {
 
   override async get(key: Key): Promise<Uint8Array> {
     const value = this.#valueOf(key.toString())
-    if (!value) throw new NotFoundError(`${key} is not here`)
+    if (!value) throw new NotFoundError(`${key} is not in the datastore`)
     return value
   }
 

@@ -171,7 +171,7 @@ function directTransports(
 }
 
 async function noCertificate(): Promise<never> {
-  throw new NetError('LISTEN_FAILED', 'there is no certificate')
+  throw new NetError('LISTEN_FAILED', 'there is no certificate for TLS')
 }
 
 function servicesOf(

@@ -118,7 +118,10 @@ function reader(channel: Channel, signal: AbortSignal) {
     const frame = await bytes.frame(networkLimits.punchMessageBytesMax, { signal })
     const message = frame && decodePunch(frame)
     if (message?.type !== type)
-      throw new NetError('STREAM_BROKEN', `the other peer broke off instead of sending ${type.toUpperCase()}`)
+      throw new NetError(
+        'STREAM_BROKEN',
+        `the other peer did not send the expected hole punching message ${type.toUpperCase()}`,
+      )
     return message as PunchMessage & { type: Type }
   }
 }

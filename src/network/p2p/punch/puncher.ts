@@ -158,7 +158,7 @@ export class Puncher {
       mostMs: networkTimes.punchRetryMostMs,
     })
     this.#attempts.set(peer, { failures, nextMs: this.#clock.monotonicMs() + waitMs })
-    this.#log.debug(`${peer} stays behind a relay: ${sentenceOf(error)}`)
+    this.#log.debug(`could not connect directly, so ${peer} stays behind a relay: ${sentenceOf(error)}`)
   }
 
   // Answers a hole-punch request. Only the side that received the relayed connection may ask, at a limited rate. A new
@@ -168,11 +168,11 @@ export class Puncher {
     const wrong = connection.direct || connection.direction !== 'outbound' || this.#leads(peer)
     const full = this.#answering.size >= networkLimits.punchesAnsweredMax && !this.#answering.has(peer)
     if (wrong || full || !this.#isAllowedToAsk(peer)) {
-      stream.abort(new NetError('DIAL_FAILED', 'not now'))
+      stream.abort(new NetError('DIAL_FAILED', 'the hole punching request was refused'))
       return
     }
-    this.#answering.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other side is trying again'))
-    this.#starting.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other side leads'))
+    this.#answering.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other peer has started a new hole punch'))
+    this.#starting.get(peer)?.abort(new NetError('DIAL_FAILED', 'the other peer has started its own hole punch'))
     const { controller, detach } = linkedController(this.#stop.signal)
     this.#answering.set(peer, controller)
     const channel = new StreamChannel(stream, peer, { clock: this.#clock })
@@ -314,7 +314,7 @@ export class Puncher {
       ])
     } finally {
       detach()
-      controller.abort(new NetError('DIAL_FAILED', 'another way was faster'))
+      controller.abort(new NetError('DIAL_FAILED', 'the wait for a direct connection has ended'))
     }
   }
 

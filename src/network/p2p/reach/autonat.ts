@@ -92,9 +92,11 @@ export class Autonat {
 function answerOf({ status, found }: { status: number; found: string | undefined }, asked: string[]): DialBackAnswer {
   if (status === autonatStatus.dialError) return { observed: '', worked: [] }
   const observed = found && ipOfAddress(multiaddr(found))
-  if (status !== autonatStatus.ok || !found || !observed) throw new NetError('STREAM_BROKEN', 'it did not try')
+  if (status !== autonatStatus.ok || !found || !observed)
+    throw new NetError('STREAM_BROKEN', 'the remote peer did not try to dial back')
   const worked = trustedAddresses([found], observed, asked)
-  if (worked.length === 0) throw new NetError('STREAM_BROKEN', 'it names an address that does not belong to this peer')
+  if (worked.length === 0)
+    throw new NetError('STREAM_BROKEN', 'the remote peer names an address that does not belong to this peer')
   return { observed, worked }
 }
 

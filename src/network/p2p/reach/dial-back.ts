@@ -53,7 +53,7 @@ export function serveDialBack(deps: DialBackDeps): Promise<() => Promise<void>> 
     const { addresses } = dagCbor.decode<Record<string, unknown>>(request)
     if (!isTexts(addresses)) throw malformed()
     using turn = limiter.tryTake(peer)
-    if (!turn) throw new NetError('STREAM_BROKEN', 'asked too often', { retryable: true })
+    if (!turn) throw new NetError('STREAM_BROKEN', 'too many reachability checks were requested', { retryable: true })
     const tried = ownAddresses(addresses, observed, deps.interfaces())
     const results = await Promise.all(tried.map((address) => isReachableAt(deps, peer, address, { signal })))
     const worked = tried.filter((_, index) => results[index])

@@ -88,7 +88,7 @@ export async function keepReachable(deps: ReachableDeps, options: Options, scope
     onChange: (change) => {
       if (change.addresses) announce()
       const serving = relay.serve(options.alwaysRelay || reachability.verdict === 'dialable')
-      void serving.catch((error) => log.warn(`relaying: ${sentenceOf(error)}`))
+      void serving.catch((error) => log.warn(`could not start or stop relaying: ${sentenceOf(error)}`))
       reservations.wake()
     },
     clock,

@@ -153,7 +153,7 @@ export class Reachability extends WakeableWorker {
       this.#answers.set(peer, isFirstFailure ? { ...before, ...known } : { observed, worked, ...known })
     } catch (error) {
       if (signal.aborted) return
-      log.debug(`${peer} did not try to dial this peer: ${sentenceOf(error)}`)
+      log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
       const answer = this.#answers.get(peer)
       if (answer) answer.dueMs = clock.monotonicMs() + retryDelayMs(answer.failures + 1)
       else this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)

@@ -32,7 +32,7 @@ export async function serveRequests(
     try {
       await withDeadline(clock, networkTimes.dialBackMs, 'dialing back', answer, { signal: stop.signal })
     } catch (error) {
-      log.debug(`${protocol} from ${from.remotePeer}: ${sentenceOf(error)}`)
+      log.debug(`serving ${protocol} for ${from.remotePeer} failed: ${sentenceOf(error)}`)
       stream.abort(error as Error)
     }
   }

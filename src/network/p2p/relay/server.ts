@@ -123,7 +123,7 @@ export class RelayServer {
 
   /** Stops relaying and aborts all open circuits. */
   async close(): Promise<void> {
-    this.#stop.abort(new NetError('CIRCUIT_FAILED', 'the relay stops'))
+    this.#stop.abort(new NetError('CIRCUIT_FAILED', 'the relay is shutting down'))
     await this.serve(false)
   }
 
@@ -138,7 +138,7 @@ export class RelayServer {
       const answer = (signal: AbortSignal) => this.#answer({ hop: circuitStream(stream, 'hop'), connection, signal })
       await withDeadline(clock, networkTimes.circuitMs, 'relaying', answer, { signal: this.#stop.signal })
     } catch (error) {
-      log.debug(`relaying for ${connection.remotePeer}: ${sentenceOf(error)}`)
+      log.debug(`relaying for ${connection.remotePeer} failed: ${sentenceOf(error)}`)
       stream.abort(error as Error)
     }
   }
@@ -222,7 +222,9 @@ export class RelayServer {
         maxOutboundStreams: limits.circuitsMax,
         runOnLimitedConnection: true,
       })
-      .catch((error: unknown) => this.#deps.log.debug(`no stream to ${target.remotePeer}: ${sentenceOf(error)}`))
+      .catch((error: unknown) =>
+        this.#deps.log.debug(`could not open a relay stream to ${target.remotePeer}: ${sentenceOf(error)}`),
+      )
     if (!stream) return undefined
     try {
       const stop = circuitStream(stream, 'stop')
@@ -249,7 +251,7 @@ export class RelayServer {
     try {
       await Promise.all([this.#pump(near, far, bytesMax, end.signal), this.#pump(far, near, bytesMax, end.signal)])
     } catch (error) {
-      log.debug(`a circuit between ${near.peer} and ${far.peer} ended: ${sentenceOf(error)}`)
+      log.debug(`a relayed connection between ${near.peer} and ${far.peer} ended: ${sentenceOf(error)}`)
       for (const channel of [near, far]) channel.abort(error as Error)
       end.abort(error)
     } finally {
@@ -280,7 +282,7 @@ export class RelayServer {
     if (this.#hasWarned) return
     this.#hasWarned = true
     this.#deps.log.warn(
-      `a relayed transfer from ${sender} was cut off at the limit for unknown peers; to relay its content, add it to the setting 'relay.peers'`,
+      `a relayed transfer from ${sender} was cut off at the limit for unknown peers; to relay its content, add that peer to the setting 'relay.peers'`,
     )
   }
 

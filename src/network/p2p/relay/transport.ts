@@ -141,7 +141,10 @@ export class CircuitTransport implements Transport {
     const open = connectionManager.getConnections(id).find(isFit)
     const connection = open ?? (await connectionManager.openConnection(relay, { signal: options.signal }))
     if (!connection.direct)
-      throw new NetError('CIRCUIT_FAILED', `the relay ${id} can only be reached by a relay itself`)
+      throw new NetError(
+        'CIRCUIT_FAILED',
+        `the relay ${id} is reachable only through another relay, and relays cannot be chained`,
+      )
     return connection
   }
 

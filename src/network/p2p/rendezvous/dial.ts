@@ -14,8 +14,8 @@ const sentences = {
   blocked: 'no node of the rendezvous answers: this network may block UDP, or the bootstrap nodes are down',
   symmetric:
     'both machines seem to be behind symmetric NATs, which the rendezvous cannot cross: forward a port to one member, or add a hub',
-  absent: 'it is not at the rendezvous: it is not running, has the rendezvous off, or its network blocks UDP',
-  unpunched: 'it is at the rendezvous, but punching a hole through the routers failed',
+  absent: 'that machine is not at the rendezvous: it is not running, has the rendezvous off, or its network blocks UDP',
+  unpunched: 'that machine is at the rendezvous, but punching a hole through the routers failed',
 }
 
 export class RendezvousFailure extends NetError {

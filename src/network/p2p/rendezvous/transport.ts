@@ -173,7 +173,7 @@ export class RendezvousTransport implements Transport {
       return connection
     } catch (error) {
       socket?.abort(error as Error)
-      log.debug(`${address}: ${sentenceOf(error)}`)
+      log.debug(`could not connect to ${address}: ${sentenceOf(error)}`)
       const failures = (failed.get(key)?.failures ?? 0) + 1
       const untilMs = clock.monotonicMs() + backOffMs(failures, rendezvousLimits.retry)
       failed.set(key, { error, failures, untilMs, peer: peerOfAddress(address) })
@@ -205,7 +205,7 @@ export class RendezvousTransport implements Transport {
       if (!(await door.intercept(socket)))
         await withDeadline(clock, networkTimes.handshakeMs, 'a handshake', upgrade, { signal })
     } catch (error) {
-      log.debug(`a connection from ${remoteHost} through the rendezvous: ${sentenceOf(error)}`)
+      log.debug(`a connection from ${remoteHost} through the rendezvous failed: ${sentenceOf(error)}`)
       socket.abort(error as Error)
     } finally {
       leave()

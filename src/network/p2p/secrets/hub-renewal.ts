@@ -70,7 +70,7 @@ export function renewed(
   // An equal generation is accepted: after concurrent rotations, members send the winning key last.
   if (generation < held.generation || sameBytes(networkKey, held.current.bytes)) return held
   if (generation > held.generation + rotationLimits.generationsAheadMax)
-    throw refused('this key is too many generations ahead')
+    throw refused("the new key was refused: it is too many generations ahead of this hub's key")
   const untilMs = Math.round(nowMs) + times.rotationOverlapMs
   const replaced = { secret: held.current.bytes, untilMs, members, bootstrap: true, ...(storage && { storage }) }
   const previous = held.previous.filter((old) => old.untilMs > nowMs && !sameBytes(old.secret, networkKey))
@@ -168,7 +168,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
         await channel.write([varintBytes(bytes.byteLength), bytes], { signal })
         await new ByteReader((each) => channel.read(each)).varint({ signal })
       } finally {
-        channel.abort(new Error('it was told'))
+        channel.abort(new Error('the key update has ended'))
       }
     }
     await withDeadline(this.#deps.clock, times.askMs, `sending the new key to the hub ${hub}`, send, options)

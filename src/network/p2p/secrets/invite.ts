@@ -187,7 +187,9 @@ function decodeBody(kind: Invite['key']['kind'], body: Uint8Array): Invite {
   const listed = Array.isArray(addresses) && addresses.every((address) => typeof address === 'string')
   const counted = Number.isSafeInteger(generation) && (generation as number) >= 0
   if (!(key instanceof Uint8Array) || key.byteLength !== secretBytes || !listed || !counted)
-    throw invalid('this invite was made by another program: it has no secret and addresses')
+    throw invalid(
+      'this invite was made by another program: its secret, addresses or rotation count are missing or invalid',
+    )
   return {
     key: { kind, bytes: key },
     generation: generation as number,

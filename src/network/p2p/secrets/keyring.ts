@@ -145,7 +145,7 @@ export class Keyring implements Admission {
     const checked = async (stream: MessageStream, securing: Promise<SecuredConnection>) => {
       const secured = await securing
       if (this.#valid.connects(secret, remotePeerOf(secured))) return secured
-      const refusal = new NetError('OTHER_NETWORK', 'not admitted: this peer uses a secret that was replaced')
+      const refusal = new NetError('OTHER_NETWORK', 'not admitted: the remote peer uses a secret that was replaced')
       stream.abort(refusal)
       throw refusal
     }

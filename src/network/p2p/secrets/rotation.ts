@@ -143,8 +143,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
 
   status(): string {
     const waiting = this.#waiting().length
-    if (waiting === 0) return 'every member has the current secret'
-    return `${counted(waiting, 'member has', 'members have')} not been seen since the secret was replaced`
+    if (waiting === 0) return 'the current secret does not need to be passed on'
+    return `${counted(waiting, 'member has', 'members have')} not confirmed the new secret yet`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -257,7 +257,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
         throw refused('this peer is not a member, so it does not accept cluster secrets')
       if (!outranks(rankOf(rotation), ownRank(held))) return
       if (rotation.generation > held.generation + rotationLimits.generationsAheadMax)
-        throw refused('this secret is too many generations ahead')
+        throw refused("the new cluster secret was refused: it is too many generations ahead of this peer's")
       if (!this.#ledger.hasRoles && !membership.member(rotation.by))
         throw refused(`${rotation.by}, who made this secret, is not a known member`)
       this.#noteFormerAdmin(rotation, held)
@@ -301,7 +301,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
       this.#upToDate.add(peer)
       return true
     } catch (error) {
-      this.#deps.log.debug(`offering the new secret to ${peer}: ${sentenceOf(error)}`)
+      this.#deps.log.debug(`could not offer the new secret to ${peer}: ${sentenceOf(error)}`)
       return false
     }
   }

@@ -103,7 +103,7 @@ export function inviteLine(
   if (current.kind !== 'member' && !hub)
     throw new NetError(
       'NOT_A_MEMBER',
-      `a hub cannot create invites because it has no cluster secret; ${inviteAdvice.createOnMember}`,
+      `a hub cannot create invites for members because it has no cluster secret; ${inviteAdvice.createOnMember}`,
     )
   const bytes = hub ? keysOf(current).networkKey : current.bytes
   return encodeInvite({ key: { kind: hub ? 'hub' : 'member', bytes }, generation, ...rest })

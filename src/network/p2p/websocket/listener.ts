@@ -89,7 +89,11 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
       readAtMs = clock.monotonicMs()
       certificate()
         .then((pem) => server.setSecureContext(pem))
-        .catch((error: unknown) => log.warn(`WebSocket keeps its previous certificate: ${sentenceOf(error)}`))
+        .catch((error: unknown) =>
+          log.warn(
+            `could not reload the TLS certificate, so WebSocket keeps its previous certificate: ${sentenceOf(error)}`,
+          ),
+        )
     })
   }
 

@@ -111,7 +111,7 @@ test('an invite line that cannot work says why', () => {
   assert.match(reason(line.slice(0, -3)), /damaged or not complete/)
   assert.match(reason(line.toUpperCase()), /not an invite:/)
   assert.match(reason(`${line.slice(0, 30)} ${line.slice(31)}`), /damaged/)
-  assert.match(reason(line.replace('potluck1', 'potluckhub1')), /no secret/)
+  assert.match(reason(line.replace('potluck1', 'potluckhub1')), /its secret, .* missing/)
   assert.match(reason(`potluck1-${'A'.repeat(10_000)}`), /too long/)
 })
 

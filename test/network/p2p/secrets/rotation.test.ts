@@ -162,7 +162,7 @@ test('a rotation reaches every online member, and both secrets work during the o
   // Not the one who rotated hands it on.
   await stepOf(ben)
   assert.equal(keyId(awake), keyId(ben))
-  assert.match(ben.rotations.status(), /every member/)
+  assert.match(ben.rotations.status(), /does not need to be passed on/)
 })
 
 test('the old secret admits no stranger during the overlap, and no peer after it', async () => {
