@@ -51,7 +51,8 @@ export { exitCodes } from './peer/home/errors.ts'
 export { version } from './peer/home/version.ts'
 
 /**
- * Opens a peer and connects it. Settings take precedence over the home's config.json. Close it with `await using` or `close()`.
+ * Opens a peer and connects it. Settings in `options` override config.json in the home directory. Close the peer with
+ * `await using` or `close()`.
  *
  * Throws ALREADY_RUNNING, HOME_BUSY, HOME_INVALID, CONFIG_INVALID, PORT_IN_USE and others.
  */

@@ -1,4 +1,5 @@
-// Asking for one line. A secret is not shown while it is typed on a terminal; from a pipe it is read without a prompt.
+// Reads one line from stdin, after a prompt. A secret is not shown while it is typed on a terminal; from a pipe it is
+// read without a prompt.
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 

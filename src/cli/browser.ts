@@ -18,7 +18,7 @@ export async function openRunningPage(context: Context): Promise<void> {
   await showPage(context.output, url)
 }
 
-/** Returns false if there is no browser or no display. */
+/** Returns false if there is no display, or the system's program for opening URLs cannot be started. */
 export async function openInBrowser(url: string): Promise<boolean> {
   const { env } = process
   if (platform.name === 'linux' && !env.DISPLAY && !env.WAYLAND_DISPLAY) return false

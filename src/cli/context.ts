@@ -61,7 +61,8 @@ export class Context {
     let abortedMs = 0
     for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'] as const) {
       process.on(name, () => {
-        // A terminal and a launcher may both deliver the same Ctrl-C. Only a later signal forces an immediate exit.
+        // A terminal and a launcher may both deliver the same Ctrl-C. Only a signal more than 500 ms after the first
+        // forces an immediate exit.
         if (controller.signal.aborted && systemClock.monotonicMs() - abortedMs > 500) exitProcess(exitCodes.interrupted)
         if (!controller.signal.aborted) abortedMs = systemClock.monotonicMs()
         controller.abort(new Interrupted(name))
@@ -174,7 +175,7 @@ export class Context {
     throw new NodeError('NO_PEER', noPeer)
   }
 
-  /** Like `anyPeer`, for a command that stores nothing: a missing home reads as empty and is not created. */
+  /** Like `anyPeer`, for a command that stores nothing: a missing home directory reads as empty and is not created. */
   async readingPeer(doing: string): Promise<Peer> {
     this.isHomeMissing = await this.home.isMissing()
     if (this.isHomeMissing) this.#scratch ??= scratchHome()

@@ -64,7 +64,10 @@ export function define(parent: Command, doc: CommandDoc): void {
   })
 }
 
-/** Expands local paths. A folder may be given by its directory, which only this process can resolve. */
+/**
+ * Expands local paths. A folder may be given as `.` or `../DIR`, which is made absolute here because the running peer
+ * has another working directory.
+ */
 function readArguments(command: Command): string[] {
   const isFolderCommand = command.parent?.name() === 'folder'
   // In the other folder commands, `path` and `file` are paths within the folder.

@@ -1,5 +1,5 @@
 // Says in one sentence why the program cannot start on this system, and what to do about it. The launcher loads this file only after a
-// failure, and the install scripts use it too. Plain JavaScript, for whichever Node.js runs them.
+// failure, and the install scripts use it too. It is plain JavaScript, so that an old Node.js can run it.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -33,8 +33,8 @@ export function oldNode() {
 }
 
 /**
- * Returns the message for a failure to load the program. Rethrows `error` with POTLUCK_DEBUG, or if it may be a bug in
- * the source of a checkout, whose developer needs the stack trace.
+ * Returns the message for a failure to load the program. Rethrows `error` if POTLUCK_DEBUG is set, or if it may be a
+ * bug in the source of a checkout, whose developer needs the stack trace.
  *
  * @param {Error} error
  */

@@ -1,6 +1,6 @@
 // Runs the bundle that tools/bundle.js has built, with V8's code cache from an earlier start. The compile cache of
 // Node.js has only the code that is compiled before a module runs. This cache also has the functions that are called
-// during startup, which saves a third of the time. Plain JavaScript, since it is loaded before everything else.
+// during startup, which saves a third of the startup time. Plain JavaScript, since it is loaded before everything else.
 import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'

@@ -41,8 +41,8 @@ else if (major >= 24) {
   // lmdb would load a second native library, which speeds up long strings in MessagePack. We store only numbers in that
   // format.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
-  // Explain it if lmdb's native library cannot be loaded. That happens only when a command opens a home directory,
-  // where the failure would be reported as a bug.
+  // Print a diagnosis if lmdb's native library cannot be loaded. It is first loaded when a command opens a home
+  // directory, and a failure there would otherwise be reported as a bug.
   const { dlopen } = process
   process.dlopen = (...args) => {
     try {

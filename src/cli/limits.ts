@@ -1,4 +1,4 @@
-// The limits and durations that only the CLI uses, each with its reason. Shared ones are in src/core.
+// Durations that only the CLI uses. Shared ones are in src/core.
 
 export const cliTimes = {
   /** `service install` waits this long for the peer before it says that the peer does not answer yet. */

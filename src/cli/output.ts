@@ -1,6 +1,7 @@
 // The output of commands. Results go to stdout: as text, or with `--json` as one document per line and nothing else.
-// Messages and progress go to stderr: a bar on a terminal, an occasional plain line in a pipe, nothing with `--quiet`.
-// Control characters are escaped, because text from the network could otherwise control the terminal.
+// Messages and progress go to stderr: a bar on a terminal, an occasional plain line in a pipe, and with `--quiet` only
+// errors and essential warnings. Control characters in text for people are escaped, because text from the network could
+// otherwise control the terminal.
 import type { SingleBar } from 'cli-progress'
 import { systemClock } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'

@@ -1,4 +1,5 @@
-// Reads the invite for `potluck join` from its arguments or from stdin, and checks it before a home is created.
+// Reads the invite for `potluck join` or `setup` from the arguments or from stdin, and checks its format before a home
+// directory is created.
 import { addAbortSignal } from 'node:stream'
 import { decodeText } from '../base/text-file.ts'
 import { limits } from '../core/limits.ts'

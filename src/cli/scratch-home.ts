@@ -1,4 +1,5 @@
-// A temporary empty home, so that a command that only reads can answer without creating a home at a mistyped path.
+// A temporary empty home directory, so that a command that only reads can answer without creating a home directory at a
+// mistyped path.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

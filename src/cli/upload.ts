@@ -1,4 +1,5 @@
-// Uploads a local file with the resumable operations: hashes it, sends what the peer lacks, and adds it to the folder.
+// Uploads a local file for `folder put --resume`: hashes the file, sends the bytes that the peer does not have yet, and
+// adds the file to the folder.
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { PlacedFile } from '../api/folder-uploads.ts'

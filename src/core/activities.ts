@@ -1,6 +1,6 @@
-// Tracks the parts of a peer that become idle separately, and raises the two time-driven events: the end of a sleep and
-// the start of a batch of checks. Batches begin at fixed wall-clock times, so other members' audits reach a disk while
-// it is spinning anyway.
+// Tracks the parts of a peer that become idle separately, and raises the two time-driven events: the machine waking
+// from sleep, and the start of a batch of periodic checks. Batches begin at fixed wall-clock times, so other members'
+// audits reach a disk while it is spinning anyway.
 import { Activity } from '../base/activity.ts'
 import type { Clock } from '../base/clock.ts'
 import { SleepWatch } from '../base/sleep.ts'
@@ -25,7 +25,7 @@ export class Activities implements Worker {
   readonly machine: Activity
   /** Activated by `machine`, any batch, or a change of mounts. The directory of each folder depends on it. */
   readonly disks: Activity
-  /** The blocks and their disks. */
+  /** The workers of the block store. Activated whenever `disks` is. */
   readonly store: Activity
   /**
    * Activated when members, their connections or their rights change, since updates may then have been missed. Each

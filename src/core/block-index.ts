@@ -5,7 +5,7 @@ import type { Random } from '../base/random.ts'
 
 const slotsFirst = 256
 const loadMax = 0.85
-/** Two words of fingerprint, and the value plus one. */
+/** 32-bit words per slot: two for the fingerprint, and one for the value plus 1, so that 0 marks an empty slot. */
 const width = 3
 
 export class BlockIndex {

@@ -1,5 +1,5 @@
 // A Block is bytes whose hash has been checked, by verifying them against a CID or by computing the CID from them. Code
-// may store or serve a Block, but never unverified bytes.
+// that receives a Block may store or serve it without hashing it again.
 
 import { hash } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
@@ -37,7 +37,10 @@ export const sha256Code = 0x12
  * request for a sealed CID can never return a plain block.
  */
 export const sealedCode = 0x300001
-/** A local secret followed by SHA-256. It names the plaintext of a private folder in the store, so nobody else can ask for it. */
+/**
+ * The multihash code of a digest that consists of a local secret and a SHA-256. The store keeps the plaintext of
+ * private folders under such hashes, so other peers cannot request it.
+ */
 export const hiddenCode = 0x300002
 const identityCode = 0x00
 const hashNames = new Map([
@@ -57,7 +60,7 @@ const blakeNames = new Map<number, BlakeName>([
 const nothing = new Uint8Array(0)
 const emptyDigests = new Map<number, Uint8Array>([
   ...[...hashNames].map(([code, name]) => [code, hashed(name, nothing)] as const),
-  // Written out, since computing them would load their code at every start.
+  // The BLAKE digests of empty input are constants, since computing them would load the BLAKE code at every start.
   [0xb220, Buffer.from('0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8', 'hex')],
   [0x1e, Buffer.from('af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262', 'hex')],
 ])
@@ -198,7 +201,7 @@ function hashed(name: string, bytes: Uint8Array): Uint8Array {
   return bytesOfText(hash(name, bytes, 'binary'))
 }
 
-/** A map key that is the same for all CIDs of the same bytes. */
+/** A map key that is the same for all CIDs with the same multihash. */
 export function keyOfBlock({ multihash }: CID): string {
   return textOf(multihash.bytes)
 }

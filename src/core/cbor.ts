@@ -1,6 +1,7 @@
-// A fast DAG-CBOR codec for the types that shapes use: unsigned integers, text, bytes, CIDs, lists, maps, booleans and
-// null. The library allocates an object per token and a buffer per byte string, which is a fifth of the cost of
-// handling a record or a folder's file. Other values and malformed input fall back to the library.
+// A fast DAG-CBOR codec for the types that the schemas of shapes.ts use: unsigned integers, text, bytes, CIDs, lists,
+// maps, booleans and null. The library, @ipld/dag-cbor, allocates an object per token and a buffer per byte string,
+// which is a fifth of the cost of handling a record or a folder's file. Other values and malformed input fall back to
+// the library.
 // Format: https://ipld.io/specs/codecs/dag-cbor/spec/
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'

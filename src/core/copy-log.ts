@@ -96,7 +96,8 @@ export class CopyLog {
   }
 
   /**
-   * Runs and logs a change that another component commits. The entries join the next commit, or are deleted on failure.
+   * Runs and logs a change that another component commits. The entries are written with the store's next transaction,
+   * and deleted if the change fails.
    */
   async around<T>(events: readonly CopyEvent[], change: () => Promise<T>): Promise<T> {
     const rows = events.map((event) => this.#rowOf(event))

@@ -34,7 +34,7 @@ export function parseIpnsRef(text: string): IpnsRef | undefined {
   return { peer: parseIpnsName(name), path: pathOf(rest, text) }
 }
 
-/** A name in any of its forms, alone or as `/ipns/NAME`. Throws REF_INVALID. */
+/** Parses an IPNS name in any of its forms, alone or as `/ipns/NAME`. Throws REF_INVALID. */
 export function parseIpnsName(text: string): PeerId {
   const name = text.replace(/^(?:\/ipns\/|ipns:\/\/)/, '').replace(/\/$/, '')
   const multihash = keyMultihashOf(name)
@@ -46,7 +46,7 @@ export function parseIpnsName(text: string): PeerId {
   throw new CoreError('REF_INVALID', `'${shown}' ${why}`)
 }
 
-/** As people write it: `k51…`, a CID in base 36. */
+/** Formats a peer's IPNS name in the usual way, as a CID in base 36 (`k51…`). */
 export function formatIpnsName(peer: PeerId): string {
   const multihash = Digest.decode(base58btc.baseDecode(peer))
   return CID.createV1(libp2pKeyCodec, multihash).toString(base36)

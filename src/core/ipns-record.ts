@@ -52,7 +52,7 @@ export async function makeIpnsRecord(claim: IpnsClaim, signer: Signer): Promise<
   const { sequence, validUntilMs, ttlMs, publishedAtMs } = claim
   // The package trims values. A final slash protects a file name that ends in white space.
   const value = claim.value.replace(/\s$/, '$&/')
-  // The Signer port does not expose its key, and the package needs only these two members.
+  // The Signer port does not expose its key, and the package needs only these two properties of a key.
   const key = { type: 'Ed25519', sign: (data: Uint8Array) => signer.sign(data) } as Parameters<typeof create>[0]
   const options = { ttlNs: BigInt(ttlMs) * nsPerMs, v1Compatible: true } as const
   const record = await create(key, value, sequence, new Date(validUntilMs).toISOString(), options)

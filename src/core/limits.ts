@@ -1,5 +1,5 @@
-// Limits on sizes and counts that several components share, each with its reason. One that a single component uses is in that
-// component's limits.ts, or beside its only use. Durations are in times.ts.
+// Limits on sizes and counts that several components share. A limit that a single component uses is in that component's
+// limits.ts, or beside its only use. Durations are in times.ts.
 //
 // A peer stays below 1.25 GiB of memory, however the peers that it exchanges blocks with behave. Its own work takes
 // about 300 MB. For all other peers together it keeps at most 256 MiB of messages and blocks (`heldBytesMax` in each
@@ -11,7 +11,7 @@
 const KiB = 1024
 const MiB = 1024 * KiB
 
-/** Partitions of the ring: with 1,024 the greatest load of 100 members is 1.46 times the mean, with these 1.13. */
+/** Partitions of the ring. The fullest of 100 members gets 1.13 times the mean load; with 1,024 it would be 1.46. */
 export const partitionCount = 16_384
 
 /**
@@ -25,7 +25,10 @@ const proofBytes = 32
 export const limits = {
   /** A block that we store or accept. Bitswap peers refuse more than 2 MiB plus its protobuf envelope. */
   blockBytesMax: 2 * MiB,
-  /** A block kept inside the catalog: below this a file of its own costs more than it saves (measured at 4 and 256 KiB). */
+  /**
+   * The largest block that is stored inside the catalog. Up to this size, a separate file would be more expensive
+   * (measured at 4 and 256 KiB).
+   */
   inlineBytesMax: 32 * KiB,
   /**
    * A table key in UTF-8, including the table's name. The database allows 1,978 bytes, and escapes some bytes as two.
@@ -95,7 +98,10 @@ export const limits = {
   hubsMax: 8,
   /** Records read from a hub's answer. The specification asks servers not to send more. */
   hubRecordsMax: 100,
-  /** Streams over one connection on which a peer may ask a hub for the port of its index at a time. */
+  /**
+   * Streams over one connection that may be open at a time for each of a hub's small protocols: asking for its HTTP
+   * routing port, and renewing its key.
+   */
   hubStreamsMax: 4,
   /** Addresses in an invite: enough for each of a peer's networks, while the invite stays short enough to paste. */
   inviteAddressesMax: 8,
@@ -122,7 +128,7 @@ export const limits = {
   proofBytes,
   /** One proof for each secret that is still accepted. */
   proofsBytesMax: (1 + secretsKeptMax) * proofBytes,
-  /** A request or answer between members: some hundred records of the largest size would be more than one peer should buffer. */
+  /** The largest request or answer between members. It bounds what a peer must buffer for one message. */
   callBytesMax: 2 * MiB,
   /** Requests that one peer may have with us unanswered, over one connection. */
   callsInFlightMax: 512,
@@ -132,7 +138,10 @@ export const limits = {
   callStreamsMax: 4,
   /** Memory for running requests and unsent answers on one stream. Beyond this, reading of requests pauses. */
   callAnswersBytesMax: 8 * MiB,
-  /** Payloads of requests, or of answers, in one write: larger ones gain nothing, and the copy of them must stay small. */
+  /**
+   * A write of requests or answers is full at this many payload bytes. Larger batches gain nothing, and would cost more
+   * to copy into one buffer.
+   */
   callBatchBytes: 64 * KiB,
   /** Smaller payloads are copied, so that they do not keep their whole 64 KiB chunk in memory. */
   callCopiedBytesMax: 16 * KiB,
@@ -167,7 +176,7 @@ export const limits = {
   linksMax: 10_000,
   /** Addresses at which a machine tests whether its links are reachable. */
   linkPlacesMax: 8,
-  /** A REF or a name that a link is made with. */
+  /** The length of the REF or name for which a link is created. */
   refCharactersMax: 4_096,
   /** The most that is read of a folder's ignore rules. */
   folderRulesBytesMax: MiB,

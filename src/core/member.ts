@@ -63,7 +63,10 @@ export interface RingMember {
 /** The zone of a machine whose user has named none. */
 export const defaultZone = 'home'
 
-/** The voters: the members that offer space and stay on. Returns all members if there are none, or no sleepers. */
+/**
+ * The voters: the members that offer space and stay on. If no member qualifies, or none is a sleeper, returns all
+ * members.
+ */
 export function votersOf<T extends RingMember>(members: readonly T[]): readonly T[] {
   if (!members.some(({ sleeps }) => sleeps)) return members
   const staying = members.filter(({ sleeps, capacity }) => !sleeps && capacity > 0)
@@ -92,7 +95,7 @@ export interface View {
 
 /**
  * The hash of the ring's members as 32 hex digits, independent of their order. Being a sleeper affects the ring, and so
- * the hash, only if some member stays on.
+ * the hash, only if some member that offers space stays on.
  */
 export function epochOf(members: readonly RingMember[]): string {
   const sorted = members.toSorted((a, b) => (a.peer < b.peer ? -1 : 1))

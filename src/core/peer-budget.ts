@@ -9,7 +9,7 @@ interface Waiting {
   refuse: (reason: unknown) => void
 }
 
-/** A peer may hold the free budget divided by this. A peer that holds nothing may take any amount that is free. */
+/** A peer may hold at most the unused budget divided by this. A peer that holds nothing may take all that is unused. */
 const sharesLeft = 4
 
 /** Tracks the budget that one task has taken for a peer. Disposing of it releases the remainder. */

@@ -1,5 +1,5 @@
-// The ports: the interfaces through which components use each other. Each has a real implementation and one for tests
-// and simulation. Stores are keyed by multihash, so all CIDs with one multihash name the same block.
+// The ports: the interfaces through which components use each other. Tests and simulations can substitute their own
+// implementations. Stores are keyed by multihash, so all CIDs with one multihash name the same block.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import type { Block, LentMemory } from './block.ts'
@@ -79,7 +79,7 @@ export interface References {
 /** A user's file as it was at a moment, kept in the store without a second copy of its bytes. */
 export interface Clone {
   readonly fileId: string
-  /** Where its bytes can be read while it is being written. */
+  /** The path from which the clone can be read while its blocks are being added. */
   readonly path: string
 }
 
@@ -171,7 +171,7 @@ export interface BlockWriter extends AsyncDisposable {
   /** Records only a location of a block (see References), whether or not the store has a copy. */
   putLocation?(cid: CID, reference: BlockReference, options?: Abortable): Promise<void>
   /**
-   * Snapshots a user's file without copying its bytes; undefined if the file system cannot. The clone is kept as long
+   * Clones a user's file without copying its bytes; undefined if the file system cannot. The clone is kept as long
    * as it contains stored blocks.
    */
   clone?(path: string): Promise<Clone | undefined>
@@ -208,7 +208,7 @@ export interface Deferrable {
   isDeferred?: boolean | undefined
 }
 
-/** Changes rows when it is called within a transaction of their catalog. */
+/** A prepared change of table rows. Calling it within a transaction of the catalog applies the change. */
 export type PreparedRows = () => void
 
 /** A table of the store, whose rows can change together with roots. */
@@ -370,7 +370,7 @@ export interface DagOptions extends Using {
   /** Called for each raw block, with the exact CID that was requested. Its buffer may be reused afterwards. */
   onLeaf?: ((cid: CID, block: Block) => void) | undefined
   rereads?: boolean
-  /** Which links to follow, if not all: others are left out with all that is below them. */
+  /** Selects the links of a block to follow. The default is all links. */
   linksOf?: LinksOf
 }
 

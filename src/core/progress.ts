@@ -22,7 +22,7 @@ export interface Progress {
   /** Units in all, as far as known by now; may grow. */
   total?: number | undefined
   unit: 'bytes' | 'blocks' | 'files' | 'peers' | 'partitions'
-  /** What it is doing right now: a path, a peer, or why it waits. */
+  /** The current detail: the path or peer that the operation is working on, or why it is waiting. */
   note?: string | undefined
 }
 

@@ -10,7 +10,10 @@ export interface Ref {
   root: CID
   /** Names below the root, in order; empty for the root itself. */
   path: string[]
-  /** Resolved from a pin's label. It keeps referring to the same content, even after the pin is removed. */
+  /**
+   * True if the REF was resolved from a pin's label. The REF keeps referring to the same content, even after the pin is
+   * removed.
+   */
   isPinned?: true
 }
 
@@ -21,7 +24,7 @@ export function parseRef(text: string): Ref {
   return { root: parseCid(root, text), path: pathOf(rest, text) }
 }
 
-/** The names of a path without empty ones. `whole` is what was typed. Throws REF_INVALID. */
+/** Validates path segments and drops empty ones. `whole` is the typed REF, for error messages. Throws REF_INVALID. */
 export function pathOf(names: string[], whole: string): string[] {
   const path = names.filter((name) => name !== '')
   if (path.some((name) => name === '.' || name === '..'))

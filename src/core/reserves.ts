@@ -1,8 +1,8 @@
-// The reserves: the free space that each kind of write must leave on a disk. They are listed from the largest to the
-// smallest, which is the order in which writes stop as a large disk fills. Pure.
+// The reserves: the free space that each kind of write must leave on a disk. As a disk fills, the writes with the
+// largest reserve stop first. Pure.
 const MiB = 1024 ** 2
 
-/** A part of the disk, up to a number of bytes. */
+/** The fraction `part` of the disk's size, but at most `bytesMax`. */
 export interface Reserve {
   part: number
   bytesMax: number
@@ -14,8 +14,8 @@ export const reserves = {
   /** Writes to a mount, so that a user can still save while the replicas are being moved away. */
   mount: { part: 0.025, bytesMax: 512 * MiB },
   /**
-   * Writes of ordinary objects, measured against the space that a machine has for a bucket. A full bucket's map, and a
-   * backup program's locks and indexes, may use this reserve: restic's index is far below 1% of its data.
+   * Writes of ordinary S3 objects, measured against the space that a machine has for a bucket. A full bucket's map, and
+   * a backup program's locks and indexes, may use this reserve: restic's index is far below 1% of its data.
    */
   bucket: { part: 0.02, bytesMax: 256 * MiB },
   /** Optional copies that save traffic while a folder is made private. They leave this in addition to `content`. */
@@ -23,8 +23,9 @@ export const reserves = {
   /** The cache of thumbnails. */
   thumbnailBytes: 256 * MiB,
   /**
-   * The size of a placeholder file in the home, deleted when the disk is too full for a garbage collection. Each commit
-   * of a collection writes up to 1,000 pages of 4 KiB, and the replaced pages are reusable only two commits later.
+   * The size of a placeholder file in the home directory, deleted when the disk is too full for a garbage collection.
+   * Each transaction of a collection writes up to 1,000 pages of 4 KiB, and the replaced pages are reusable only two
+   * transactions later.
    */
   homeFileBytes: 8 * MiB,
 } as const

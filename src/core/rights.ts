@@ -1,5 +1,6 @@
-// Roles, and the actions that each role permits. A cluster has no roles until an admin first restricts a member; until
-// then every member is an admin. src/network/rights implements `Rights` from the signed statements in the ledger.
+// Roles, and the actions that each role permits. A cluster has no roles until an admin first uses a feature that needs
+// them; until then every member is an admin. src/network/rights implements `Rights` from the signed statements in the
+// ledger.
 import * as memberAdvice from '../advice/members.ts'
 import { CoreError } from './block.ts'
 import type { PeerId } from './peer.ts'
@@ -16,7 +17,7 @@ export interface Rights {
   roleOf(peer: PeerId): Role | undefined
   /** True for an admin, and for a former one that lost the role after this wall time. */
   wasAdmin(peer: PeerId, atMs: number): boolean
-  /** The returned function stops the calls. */
+  /** Calls the listener when rights change. The returned function unsubscribes. */
   onChange(listener: () => void): () => void
 }
 

@@ -1,7 +1,7 @@
-// The rules for when a machine may stop keeping blocks. Garbage collection deletes only blocks that are below no root,
-// so the decision to delete is the release or replacement of a root. Every such change has a `Reason` and goes through
-// `GcRoots.change`, which refuses a reason that the root does not permit, lets locks and custody take over the blocks
-// first, and logs the release of every copy (copy-log.ts).
+// The rules for when a machine may stop keeping blocks. Garbage collection keeps every block that is reachable from a
+// root, so the decision to delete is the release or replacement of a root. Every such change has a `Reason` and goes
+// through `GcRoots.change`, which refuses a reason that the root does not permit, lets locks and custody take over the
+// blocks first, and logs the release of every copy (copy-log.ts).
 import type { CID } from 'multiformats/cid'
 import type { PeerId } from './peer.ts'
 import type { BlockWriter, Deferrable, PreparedRows } from './ports.ts'

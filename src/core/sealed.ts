@@ -90,7 +90,7 @@ export class FolderKey {
     } catch {
       return undefined
     }
-    // Check the hash too: any holder of the key could seal other bytes under it.
+    // Check the hash too: anyone who has the folder key could encrypt other bytes under this label.
     return sameBytes(sha256(plain), digest) ? { plain, digest } : undefined
   }
 
@@ -121,7 +121,10 @@ export function plainCid(digest: Uint8Array, codec: number = codecs.raw): CID {
   return CID.createV1(codec, Digest.create(sha256Code, digest))
 }
 
-/** The name under which the store keeps a block of a private folder. Only blocks with SHA-256 can be stored under it. */
+/**
+ * The name under which the store keeps a block of a private folder. A CID with a hash other than SHA-256 gets a name
+ * that matches no block. Sealed CIDs, and those that imply their bytes, are returned unchanged.
+ */
 export function hide(cid: CID, secret: Uint8Array): CID {
   if (cid.multihash.code === sealedCode || impliedBytes(cid)) return cid
   const digest = cid.multihash.code === sha256Code ? cid.multihash.digest : new Uint8Array(0)

@@ -1,4 +1,4 @@
-// Durations that several components share, in milliseconds, each with its reason. One that a single component uses is in that
+// Durations that several components share, in milliseconds. A duration that a single component uses is in that
 // component's limits.ts, or beside its only use. Sizes and counts are in limits.ts.
 
 export const times = {
@@ -19,13 +19,13 @@ export const times = {
   idlePollMs: 60_000,
   /** How often an idle peer queries the local network for peers. A new peer queries at once. */
   idleDiscoveryMs: 300_000,
-  /** Opening a connection, all addresses tried. */
+  /** The timeout for opening a connection, over all addresses together. */
   dialMs: 15_000,
-  /** A request to a peer without any progress. */
+  /** A request to a peer counts as stalled after this long without progress. */
   stallMs: 15_000,
-  /** Asking a connected peer whether it has a block. */
+  /** The timeout for a short request to a connected peer, such as whether it has a block. */
   askMs: 5_000,
-  /** Looking up providers before a fetch gives up for lack of any. */
+  /** How long a fetch searches without finding a provider before it fails. */
   lookUpMs: 30_000,
   /** A hub drops a client that takes this long to send its request, or reads nothing for this long. */
   routingIdleMs: 15_000,
@@ -59,7 +59,7 @@ export const times = {
   drainPollMs: 200,
   /** How long a sleeper may be offline by default before its copies are rebuilt elsewhere: the length of a holiday. */
   sleepGraceMs: 14 * 24 * 3_600_000,
-  /** A removed key is remembered for so long, and until every owner has confirmed it. */
+  /** The removal of a record is remembered for at least this long, and until every owner has confirmed the removal. */
   removalsKeptMs: 30 * 24 * 3_600_000,
   /**
    * A peer that was offline for longer may have records whose removal the others have forgotten. Two days less than
@@ -72,7 +72,7 @@ export const times = {
   roomWaitMs: 60_000,
   /** How often the free space is read while copies wait for a full disk. */
   fullDiskPollMs: 3_000,
-  /** A holder that said it has everything is asked again after this. */
+  /** How often a holder that has reported a complete copy is asked again. Other slow rechecks of copies use it too. */
   pinsConfirmedMs: 3_600_000,
   /** Delay between the loss of a block and the check of all held content, so that one check covers related losses. */
   recheckAfterMs: 10_000,
@@ -96,7 +96,10 @@ export const times = {
    * A machine with a folder open stops counting as a copy after this long offline. It allows for a laptop's weekend.
    */
   folderAwayMs: 4 * 24 * 3_600_000,
-  /** In a folder of up to `promptFilesMax` files a scan finds a change within this time, which leaves a margin to a minute. */
+  /**
+   * In a folder of up to `promptFilesMax` files a scan finds a change within this time. The goal is one minute, and the
+   * rest is a margin.
+   */
   folderPromptMs: 50_000,
   /** How often a task that waits for a folder's work in progress checks whether it has finished. */
   folderDiskPollMs: 100,
@@ -104,7 +107,7 @@ export const times = {
   folderBusyMs: 600,
   /** How long removed or expired content can be restored. People notice a mistake within a week. */
   trashMs: 7 * 24 * 3_600_000,
-  /** A running peer answers its own commands within this, also on a machine that has much else to do. */
+  /** How long a command waits for the local peer to answer, start or stop. It allows for a busy machine. */
   apiAnswerMs: 30_000,
   /** A clean stop must end within this. */
   stopMs: 5_000,

@@ -38,7 +38,7 @@ const timeUnits = unitTable({
   'y|yr|yrs|year|years': 365 * 8.64e7,
 })
 
-/** The value of one number with its unit, or NaN. Throws if the number has two readings. */
+/** The value of one number with its unit, or NaN. Throws if the number is ambiguous, such as `1,500`. */
 function quantity(
   term: string,
   units: Record<string, number>,
@@ -85,7 +85,7 @@ export function parseTime(text: string): number {
     .replace(/\b[a-z]+(?= [a-z])/g, (word) => String(numberWords.indexOf(word) + 1 || word))
     .replace(/(?<=[a-z])\.$/, '')
     .split(/(?<=[a-z])(?:,? and |,? )?(?=\d)/)
-  // In `1h30` the last number is hardly seconds, and in `1y6m` hardly minutes.
+  // Refuse `1y6m` and `1h30`: they would mean 6 minutes and 30 seconds, which is unlikely to be intended.
   if (/\d ?(y|yrs?|years?)\|[\d.]+ ?m(\||$)/.test(terms.join('|')))
     throw new CoreError('TIME_INVALID', `${quoted(text)} is ambiguous: write 'mo' for months or 'min' for minutes`)
   const lacksUnit = terms.length > 1 && /\d$/.test(terms.at(-1)!)
@@ -115,7 +115,7 @@ export function formatSize(sizeBytes: number): string {
   return `${index === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[index]}`
 }
 
-/** `100GB`, `8MiB`: the shortest text that `parseSize` reads as exactly this. */
+/** `100GB`, `8MiB`: the exact size as a whole number, in the unit (up to TiB) that gives the shortest text. */
 export function exactSize(sizeBytes: number): string {
   const texts = ['B', 'kB', 'MB', 'GB', 'TB', 'KiB', 'MiB', 'GiB', 'TiB'].flatMap((unit) => {
     const value = sizeBytes / sizeUnits[unit.toLowerCase()]!
@@ -124,7 +124,7 @@ export function exactSize(sizeBytes: number): string {
   return shortest(texts)
 }
 
-/** `12h`, `30d`: the shortest text that `parseTime` reads as exactly this. */
+/** `12h`, `30d`: the exact duration as a whole number, in the unit (up to days) that gives the shortest text. */
 export function exactTime(durationMs: number): string {
   const texts = ['d', 'h', 'm', 's', 'ms'].flatMap((unit) => {
     const value = durationMs / timeUnits[unit]!

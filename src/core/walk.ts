@@ -1,5 +1,5 @@
-// Finds the blocks of a DAG that an earlier DAG does not have, reading only the nodes in which the two differ.
-// It tolerates nodes that cannot be read, and reports them.
+// Visits the blocks of a DAG. Given an earlier DAG, it skips the subtrees that it finds in both, so it visits all new
+// blocks and may visit some old ones. A node is any block that is not raw. Unreadable nodes are reported, not thrown.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../base/abort.ts'
 import { Breaks } from '../base/breaks.ts'
@@ -9,7 +9,7 @@ import { type Block, codecs, impliedBytes } from './block.ts'
 import { BlockIndex } from './block-index.ts'
 import type { BlockStore, LinksOf } from './ports.ts'
 
-/** `index`: a block that has links. `data`: a leaf. */
+/** `index`: a block that has links or is DAG-CBOR. `data`: any other block. */
 export type Kind = 'data' | 'index'
 
 export interface WalkDeps {

@@ -1,4 +1,4 @@
-// `potluck alerts`: trying every channel through which this machine sends alerts, and dismissing a problem.
+// `potluck alerts`: tests the channels through which this machine sends alerts, or dismisses a problem.
 import type { AlertsTested } from '../../api/alerts.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'

@@ -128,7 +128,7 @@ async function growth({ output, signal }: Context, flags: Record<string, unknown
   }
 }
 
-/** Returns the named benchmark. Without a name, returns the default set, which compares potluck with other programs. */
+/** Returns the named benchmark. Without a name, returns the default benchmarks. */
 async function benchesNamed([name]: string[]) {
   const { benchAdd } = await import('../../lab/bench/add.ts')
   const { benchCompare, benchEtcd } = await import('../../lab/bench/compare.ts')

@@ -1,4 +1,5 @@
-// `potluck config`: shows, explains and sets what is in config.json. The keys and what they mean are in src/peer/home/config.ts.
+// `potluck config`: shows, explains and changes the settings in config.json. They are defined in
+// src/peer/home/config.ts.
 
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'

@@ -1,4 +1,5 @@
-// `potluck dag`: records with links, read and written as DAG-JSON. They are stored as DAG-CBOR.
+// `potluck dag`: stores and reads structured values that can link to CIDs. Input and output are DAG-JSON; the values
+// are stored as DAG-CBOR.
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { keepFlags, keepOptions, offloadFlag } from '../pin-text.ts'
 import { sourceAt } from '../source.ts'

@@ -1,4 +1,4 @@
-// The lines of `potluck folder status` about a folder's copies and about what this machine keeps of it.
+// The lines of `potluck folder status` about a folder's copies and about which of its files this machine keeps.
 import type { FolderInfo } from '../../api/folders.ts'
 import type { Replication } from '../../api/pins.ts'
 import { counted, formatSize } from '../../core/units.ts'

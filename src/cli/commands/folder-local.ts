@@ -1,4 +1,5 @@
-// `potluck folder select`, `pause` and `resume`: what this machine keeps of a folder, and whether it synchronizes.
+// `potluck folder select`, `pause` and `resume`: choose which paths of a folder this machine keeps, and pause or resume
+// its synchronization here.
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { type Output, oneLine } from '../output.ts'

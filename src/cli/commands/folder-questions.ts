@@ -70,7 +70,10 @@ export async function choosePrivate(
   return chosen
 }
 
-/** After a join, offers a directory for each private folder that is not open here, and lists those that stay closed. */
+/**
+ * After a join, offers to open each readable private folder at ~/NAME, if there is a terminal and that directory is
+ * missing or empty. For a folder that stays closed, prints the command that opens it.
+ */
 export async function offerGranted({ peer, output, signal }: OnPeer): Promise<SetupChange[]> {
   const changes: SetupChange[] = []
   for (const folder of await Array.fromAsync(peer.folders.list({ signal }))) {

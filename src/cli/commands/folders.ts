@@ -1,5 +1,5 @@
-// `potluck folder`: synchronizes folders between machines. Each command calls one operation of the running peer. That
-// peer runs on this machine, so local paths can be passed to it.
+// `potluck folder`: synchronizes folders between machines. The commands need a running peer. That peer runs on this
+// machine, so local paths can be passed to it.
 
 import { basename, resolve } from 'node:path'
 import type { FolderEntry } from '../../api/folder-files.ts'

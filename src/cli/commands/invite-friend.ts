@@ -1,4 +1,5 @@
-// `potluck invite --friend NAME`: says what a copy at a friend's house needs, asks for each change, and prints the ticket.
+// `potluck invite --friend NAME`: prints an invite for a friend's machine that will keep encrypted copies. It first
+// offers to make each plain folder private, and to turn on the rendezvous.
 import type { InviteOptions } from '../../api/cluster.ts'
 import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, parseNodes } from '../../core/rendezvous.ts'

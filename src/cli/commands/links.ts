@@ -1,4 +1,4 @@
-// `potluck link`: URLs that show a file or a folder to people without potluck. On a terminal it also prints a QR code.
+// `potluck link`: manages URLs through which people without potluck can view a file or directory, or upload files.
 
 import { existsSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'

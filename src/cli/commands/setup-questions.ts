@@ -1,5 +1,5 @@
 // The questions of `potluck setup`. A question is skipped if a flag has answered it, and repeated after an invalid
-// answer. Enter keeps the current setting.
+// answer. Enter accepts the default shown in the question.
 
 import { existsSync } from 'node:fs'
 import { resolve, sep } from 'node:path'

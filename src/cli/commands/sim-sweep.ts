@@ -1,5 +1,5 @@
-// `potluck sim sweep`: simulates announcing a million CIDs to the DHT. This file reads the flags, and stores the
-// announcer's table in a temporary directory that is deleted afterwards.
+// `potluck sim sweep`: simulates announcing a million CIDs to the DHT. This file reads the flags, and stores the table
+// of CIDs to announce in a temporary directory that is deleted afterwards.
 import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -178,7 +178,10 @@ function createdText(path: string, isNew: boolean, { network }: Config): string 
   return `created ${isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 
-/** Saves flags as settings, and reports those that apply only to this start, as when another value is saved. */
+/**
+ * Saves flags as settings, and reports those that are not saved and so apply only to this start, for example because
+ * the setting already has another saved value.
+ */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
     const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' saves the new value`
@@ -189,7 +192,7 @@ async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer
 }
 
 async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'signal'>, peer: LocalPeer): Promise<void> {
-  // The signal may have aborted while the peer was starting.
+  // The signal may have been aborted while the peer was starting.
   const aborted = new Promise<void>((resolve) => {
     if (signal.aborted) resolve()
     signal.addEventListener('abort', () => resolve(), { once: true })

@@ -1,5 +1,5 @@
-// `potluck status`: shows the state of this peer or of one pin, or previews what a membership change would copy. It
-// also works without a running peer, and then says so.
+// `potluck status`: shows the state of this peer or of one pin, or previews what a membership change would copy. The
+// peer's state can also be shown while no peer is running.
 
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'

@@ -1,5 +1,5 @@
-// `potluck stop`: asks the running peer to shut down and waits until it has released its home. It goes through the API because
-// Windows has no signal that a process can handle.
+// `potluck stop`: asks the running peer to shut down and waits until it has unlocked its home directory. It goes
+// through the API because Windows has no signal that a process can handle.
 import { sleep, systemClock } from '../../base/clock.ts'
 import { BaseError, codeOf } from '../../base/errors.ts'
 import { times } from '../../core/times.ts'

@@ -1,5 +1,4 @@
-// `potluck gc`, `verify` and `doctor`: free space, check the stored blocks, and diagnose the peer. Each problem is
-// reported in one sentence, with what to do about it.
+// `potluck gc`, `verify` and `doctor`: free space, check the stored blocks, and diagnose the peer.
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
@@ -32,7 +31,7 @@ export const registerUpkeep: Register = (parent) => {
     summary: 'check every stored block against its hash',
     examples: ['potluck verify', 'potluck --json verify'],
     action: onReadingPeer('verify', async ({ peer, isHomeMissing, output, signal }) => {
-      // Success would hide that the disk with the home is not mounted.
+      // Success would hide that the disk with the home directory is not mounted.
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified

@@ -1,5 +1,6 @@
-// `potluck wait`: returns when the running peer has finished its work, so that a script can then shut down, unplug a
-// disk or read from another machine. The peer applies `--timeout` itself, so that it can report why it is not done.
+// `potluck wait`: returns when the running peer has shared its changes and made all copies that are possible now, so
+// that a script can then shut down, unplug a disk or read from another machine. The peer applies `--timeout` itself, so
+// that it can report why it is not done.
 
 import { resolve } from 'node:path'
 import { counted } from '../../core/units.ts'

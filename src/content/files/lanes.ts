@@ -41,7 +41,7 @@ export class Lanes implements AsyncDisposable {
     this.signal.throwIfAborted()
   }
 
-  /** Cancels what still runs, if anything, and waits for its end. */
+  /** Cancels the running tasks, and waits until they have ended. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#running > 0) this.#controller.abort(new DOMException('the operation ended early', 'AbortError'))
     while (this.#running > 0) await this.#change()

@@ -8,11 +8,11 @@ export const fileIoLimits = {
   carHeaderBytesMax: 1 * MiB,
   /** Leaves of one file that are requested or written concurrently: enough to keep a fetch busy with 256 KiB blocks. */
   leavesInFlightMax: 32,
-  /** Single-block files that are requested together as one group (write/leaf-groups.ts). */
+  /** Single-block files that are requested together as one batch (write/leaf-groups.ts). */
   leafGroupFiles: 128,
-  /** A group of single-block files is also full at this many bytes. */
+  /** A batch of single-block files is also full at this many bytes. */
   leafGroupBytes: 1 * MiB,
-  /** Groups of single-block files that are requested concurrently: enough to keep a fetch busy. */
+  /** Batches of single-block files that are requested concurrently: enough to keep a fetch busy. */
   leafGroupsInFlight: 8,
   /** Small files that the file thread reads in one batch, which is at most 2 MiB. */
   filesReadTogether: 64,
@@ -30,7 +30,7 @@ export const fileIoLimits = {
   exportSymlinksMax: 1_000_000,
   /** How many files `get --delete` names when it reports those that it left alone. */
   foreignFilesReportedMax: 100,
-  /** Records of written directories or files that `get` saves in one commit, since each commit costs a sync. */
+  /** Table rows about written directories or files that `get` saves in one transaction, since each costs a sync. */
   folderNotesTogether: 1_000,
   /** Memory for the central directories of all ZIP archives being streamed: enough for about two million files. */
   zipListsBytes: 256 * MiB,

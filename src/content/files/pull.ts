@@ -15,7 +15,7 @@ export class Source {
     return done ? undefined : value
   }
 
-  /** Tells the source that no more is wanted. Not awaited: a source that hangs would not answer this either. */
+  /** Closes the source's iterator. The result is not awaited, because a source that hangs would never return it. */
   release(): void {
     Promise.resolve(this.#iterator.return?.()).catch(() => {})
   }

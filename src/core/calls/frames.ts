@@ -216,7 +216,8 @@ export class FrameWriter {
 }
 
 /**
- * A batch is written after this many microtask turns without a new frame. Promise chains between frames are shorter.
+ * A batch is written after this many microtask turns without a new frame. The promise chains that produce consecutive
+ * frames take fewer turns.
  */
 const quietTurns = 8
 const gatherTurnsMax = 64

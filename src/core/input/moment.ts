@@ -1,5 +1,6 @@
 // Reads a point in time: a date, a time of day, a word such as `yesterday`, or a duration from now. The result does not depend
-// on the locale; a date that could be day-first or month-first is refused. Times without a zone are local.
+// on the locale; `3/4`, which could be day-first or month-first, is refused, and `3.4.` is day-first. Times without a
+// time zone are local.
 import { CoreError } from '../block.ts'
 import { lastDateMs, parseTime } from '../units.ts'
 import { normalizeValue, quoted } from './text.ts'
@@ -39,7 +40,7 @@ function relativeMoment(value: string, direction: Direction, nowMs: number): num
   try {
     return nowMs + (direction === 'past' ? -1 : 1) * parseTime(duration)
   } catch (error) {
-    // No date looks like `1,500h` or `1y6m`, and the duration's error names both readings.
+    // `1,500h` and `1y6m` are ambiguous durations and cannot be dates, so keep the error, which explains both meanings.
     if (/^\d+,\d{3} ?[a-z]*$|^\d+y ?\d+m$/.test(duration)) throw error
     return undefined
   }

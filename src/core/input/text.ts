@@ -1,4 +1,4 @@
-// Removes what keyboards, word processors and the clipboard add to a short value, before a parser for its kind reads it.
+// Cleans a short typed or pasted value before it is parsed: removes quotes, invisible characters and extra spaces.
 import { limits } from '../limits.ts'
 
 /** Removes surrounding white space, invisible characters and one pair of quotes or angle brackets. */
@@ -15,7 +15,7 @@ export function normalizeValue(text: string): string {
   return narrow.replace(/\s+/g, ' ').toLowerCase()
 }
 
-/** Input as an error message quotes it. */
+/** Quotes input for an error message, truncated to 80 characters. */
 export function quoted(text: string): string {
   return `'${text.length > 80 ? `${text.slice(0, 80)}…` : text}'`
 }

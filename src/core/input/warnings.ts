@@ -1,4 +1,5 @@
-// Warnings for input that is valid but probably not what was meant. They never change the value: scripts rely on it.
+// Warnings for input that is valid but probably not what was meant. The input keeps its literal meaning, because
+// scripts rely on that.
 import { numberReadings } from './number.ts'
 import { normalizeValue } from './text.ts'
 

@@ -95,8 +95,9 @@ export class AddRun {
   }
 
   /**
-   * Adds the next leaf of the file at `path`. Its bytes are not copied if there is a `clone`, or an `origin` whose use
-   * is not `also`. `more` is the encoded mode and time of a file that has only this leaf.
+   * Adds the next leaf of the file at `path`. With a `clone`, or an `origin` whose use is not `also`, the writer
+   * records the position of the bytes instead of copying them, if it can. `more` is the encoded mode and time of a file
+   * that has only this leaf.
    */
   async putLeaf(
     bytes: Uint8Array,

@@ -1,6 +1,7 @@
-// Converts files, directories and streams to UnixFS DAGs, and passes their blocks to a writer. A CID depends only on
-// the bytes, the names and the profile, so a directory gets the same CID on every machine and in Kubo. Symbolic links
-// inside a directory are stored as links and never followed. The caller flushes the writer.
+// Converts files, directories and streams to UnixFS DAGs, and passes their blocks to a writer. Unless modes or times
+// are preserved, a CID depends only on the bytes, the names and the profile, so a directory gets the same CID on every
+// machine and in Kubo. Symbolic links inside a directory are stored as links and never followed. The caller flushes the
+// writer.
 import { basename, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../../advice/content.ts'
@@ -38,7 +39,7 @@ export interface AddOptions extends StreamOptions, Preserving {
   except?: string
   /** Further real paths to exclude: the block directories on the peer's added disks. */
   exceptBlocks?: readonly string[]
-  /** Put the result in a directory of its own, under its name. */
+  /** Wrap the result in a new directory, whose only entry is named after the last segment of the path. */
   wrap?: boolean
 }
 
@@ -48,7 +49,7 @@ export interface Added {
   path: string
   /** Bytes of content. */
   sizeBytes: number
-  /** Bytes of all blocks, each counted once, as `measureDag` says. */
+  /** The total size of the distinct blocks, counted as in `measureDag`. */
   dagBytes: number
   /** Blocks given to the writer. */
   blocks: number

@@ -1,6 +1,6 @@
-// Decides which directory entries to leave out, by the rules of .gitignore. A glob without a slash matches names at any
-// depth, and one with a slash matches paths relative to the added directory. A trailing slash matches only directories,
-// `!` includes an entry again, and the last matching glob decides. Pure.
+// Decides which directory entries to leave out, by the rules of .gitignore. A glob with a leading or inner slash
+// matches paths relative to the added directory; any other matches names at any depth. A trailing slash matches only
+// directories, `!` includes an entry again, and the last matching glob decides. Pure.
 import { posix } from 'node:path'
 
 interface Rule {

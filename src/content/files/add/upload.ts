@@ -19,7 +19,7 @@ import { AddRun } from './add-file.ts'
 import { addUploadedFile } from './upload-file.ts'
 
 export type UploadEntry = {
-  /** Empty for a file or link that is named by its CID. */
+  /** The segments of the entry's path. If there are none, a file or symbolic link gets its CID as its name. */
   path: readonly string[]
   attributes: KeptAttributes
 } & (

@@ -4,8 +4,8 @@ import { FilesError } from '../errors.ts'
 const batchBytes = 64 * 1024
 
 /**
- * Collects a library's output and joins small writes. The writers drain it before they supply more input, so a slow client
- * holds back reading however much the library itself would queue.
+ * Collects a library's output and joins small writes. The TAR and ZIP writers drain this buffer before they give the
+ * library more input. A slow client therefore slows the reading of blocks, even if the library has no back-pressure.
  */
 export class ArchiveOutput {
   readonly #ready: Uint8Array[] = []

@@ -1,7 +1,7 @@
 // CAR files, which hold a DAG as one byte stream. Writes version 1, and reads versions 1 and 2. Input is untrusted:
 // lengths are checked before memory is allocated, every block is verified before it is stored, and errors give the byte
-// offset. At most one block is buffered, so files of any size can be streamed. The framing is implemented here because
-// @ipld/car's readers neither verify nor limit.
+// offset. Only a few blocks are buffered, so files of any size can be streamed. The framing is implemented here because
+// @ipld/car's readers neither verify hashes nor limit sizes.
 // Format: https://ipld.io/specs/transport/car/
 import { decode as decodeCbor, encode as encodeCbor } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'

@@ -18,8 +18,8 @@ export interface DagSize {
 }
 
 /**
- * Yields every block at and below the roots, depth-first with parents first, each once (see `Seen`). Throws
- * CODEC_UNSUPPORTED, DAG_INVALID, DAG_TOO_LARGE, and what the reader throws.
+ * Yields every block at and below the roots, depth-first with parents first. Duplicates are skipped, up to the limit on
+ * remembered leaves (see `Seen`). Throws CODEC_UNSUPPORTED, DAG_INVALID, DAG_TOO_LARGE, and what the reader throws.
  */
 export function walkDag(reader: BlockReader, roots: CID[], options: Abortable = {}): AsyncGenerator<Block, void> {
   const items = roots.map((cid) => ({ cid, depth: 0 }))
@@ -139,7 +139,7 @@ function onceEach<Given>({
 }
 
 function below(block: Block, depth: number): Item[] {
-  // dag-cbor links do not count towards the depth limit, because a chain of records can be of any length.
+  // dag-cbor links do not count towards the depth limit, because a chain of linked values can be of any length.
   if (block.cid.code === codecs.dagCbor) return linksOf(block).map((cid) => ({ cid, depth }))
   if (depth > limits.dagDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.dagDepthMax} levels below its root`)

@@ -1,5 +1,5 @@
-// Reads any byte range of a file, in order. Only the blocks in the range are requested, with some read-ahead. Every
-// size that a node declares for a child is checked against that child, so a malformed DAG causes an error instead of
+// Reads any byte range of a file, in order. Only the blocks in the range are requested, with some read-ahead. The size
+// that a node declares for a child is checked when that child is read, so a malformed DAG causes an error instead of
 // shifted or endless output.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -12,7 +12,7 @@ import { type Expanded, walk } from './walk.ts'
 
 /** With `isPassing`, each chunk is valid only until the next is requested. */
 export interface ReadOptions extends Abortable, Passing {
-  /** First byte; at or past the end there is nothing to read. */
+  /** The offset of the first byte to read. At or past the end of the file, the result is empty. */
   offset?: number | undefined
   /** How many bytes to read; fewer are returned if the file ends first. */
   length?: number | undefined
@@ -24,7 +24,7 @@ export interface Leaf {
   /** The offset within the file. */
   offset: number
   length: number
-  /** Undefined for a raw leaf that `skipRaw` left unread. */
+  /** The content of the range; undefined for a raw leaf that `skipRaw` left unread. */
   bytes: Uint8Array | undefined
 }
 

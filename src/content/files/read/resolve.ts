@@ -38,7 +38,10 @@ export async function resolvePath(reader: BlockReader, ref: Ref, options: Aborta
   return { cid: block.cid, block, way, ...contentOf(unixfsOf(block)) }
 }
 
-/** The record that a REF names, or a value inside one. Throws as `resolvePath` does, except for PATH_TO_VALUE. */
+/**
+ * The decoded block that a REF names, or the value inside a block to which its path leads. Throws as `resolvePath`
+ * does, except for PATH_TO_VALUE.
+ */
 export async function resolveValue(reader: BlockReader, ref: Ref, options: Abortable): Promise<unknown> {
   let block = await reader.get(ref.root, options)
   for (let depth = 0; depth < ref.path.length; ) {
@@ -54,7 +57,7 @@ export async function resolveValue(reader: BlockReader, ref: Ref, options: Abort
   return valueOfBlock(block)
 }
 
-/** The link that the next names lead to, and how many names that took. */
+/** Follows the path from segment `depth` to the next block. Returns its CID and the number of segments used. */
 async function follow(
   reader: BlockReader,
   block: Block,

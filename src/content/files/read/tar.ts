@@ -12,7 +12,7 @@ import { listDirectory } from './list.ts'
 import { fileOf, readFile } from './read.ts'
 import type { Resolved } from './resolve.ts'
 
-/** A header has eleven octal digits for the seconds. */
+/** The latest modification time that fits: a TAR header has eleven octal digits for the seconds. */
 const mtimeMsMax = (8 ** 11 - 1) * 1_000
 
 interface TarEntry extends TarHeader {
@@ -20,7 +20,10 @@ interface TarEntry extends TarHeader {
 }
 
 export interface TarOptions extends Abortable {
-  /** For Kubo's clients: modes and times are kept, entries without a time get this one, and no name ends in a slash. */
+  /**
+   * The modification time of entries that have none. Setting it selects Kubo's format: stored modes and times are
+   * included, and directory names have no trailing slash.
+   */
   defaultMtimeMs?: number
 }
 

@@ -1,5 +1,6 @@
 // Keeps the central directory of a ZIP archive in serialized form. compress-commons would retain about 400 bytes of objects per
-// entry and serialize them all in one blocking call. This is the only use of its private members, and why its version is pinned.
+// entry and serialize them all in one blocking call. Only this file uses private members of that package, which is why
+// its version is pinned.
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
 import { ArchiveOutput } from './archive.ts'
 

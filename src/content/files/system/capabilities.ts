@@ -11,7 +11,7 @@ import { hasBirthTime } from './birth-time.ts'
 import { type FileSystemType, fileSystemAt } from './mounts.ts'
 
 export interface Capabilities extends FileSystemType {
-  /** False if nothing could be written there: the rest is then a cautious estimate. */
+  /** Whether the tests have run. If writing was not allowed or has failed, the other fields are cautious estimates. */
   probed: boolean
   /** Names that differ only in case are one file. */
   foldsCase: boolean

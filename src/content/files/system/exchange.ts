@@ -1,5 +1,6 @@
-// Two atomic renames that never overwrite a file that another program has just saved: swapping two paths, and renaming
-// only if the target does not exist. Both need Linux's `renameat2`, which is called through `node:ffi` if available.
+// Two atomic renames that cannot destroy a file that another program has just saved at the target: swapping two paths,
+// and renaming only if the target does not exist. Both need Linux's `renameat2`, which is called through `node:ffi` if
+// available.
 
 import { platform } from '../../../base/platform.ts'
 import { systemFunction } from './ffi.ts'

@@ -1,4 +1,5 @@
-// Which files other programs are using, on macOS and Windows. The calls are synchronous: this runs in the file thread.
+// Finds the files that programs are using, on macOS and Windows. The calls are synchronous, because they run in a
+// worker thread (file-thread.ts).
 
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'

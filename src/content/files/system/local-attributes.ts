@@ -1,5 +1,5 @@
-// Attributes that belong to one machine: owner, group, extended attributes and, on Linux, ACLs. They do not travel with a file, so a
-// new version inherits them from the file that it replaces.
+// File attributes that are not synchronized between machines: the Unix owner and group, extended attributes and, on
+// Linux, ACLs. A newly written file inherits them from the file that it replaces.
 import { chmod, lchown, lstat } from 'node:fs/promises'
 
 import type * as xattrModule from '@napi-rs/xattr'
@@ -13,7 +13,7 @@ export type LocalAttribute = 'owner' | 'group' | 'extended attributes'
 
 let loaded: Promise<Xattr | undefined> | undefined
 
-/** Undefined on systems for which the library has no binary, such as Windows. */
+/** Loads the library for extended attributes; undefined on systems for which it has no binary, such as Windows. */
 function library(): Promise<Xattr | undefined> {
   loaded ??= Promise.try(
     (): Xattr => process.getBuiltinModule('node:module').createRequire(import.meta.url)(libraryName),
@@ -26,7 +26,7 @@ function library(): Promise<Xattr | undefined> {
  * drops or rewrites them on a write.
  */
 const boundToContent = /^(security\.(capability|ima|evm)|com\.apple\.(decmpfs|provenance|macl))$/
-/** Set by users and their programs, unlike labels that a system puts on every file. */
+/** The extended attributes that users and their programs set, as opposed to labels that a system puts on every file. */
 const setByUsers = /^(user\.|system\.posix_acl_|com\.apple\.(metadata:_kMDItemUserTags|ResourceFork))/
 
 async function namesAt(path: string): Promise<string[]> {
@@ -50,7 +50,7 @@ export async function writeNote(path: string, name: string, text: string | undef
   )
 }
 
-/** Copies the local attributes to a new file, without changing its mode. Returns those that this user may not set. */
+/** Copies the local attributes to a new file, without changing its mode. Returns the kinds that could not be copied. */
 export async function inheritAttributes(from: string, to: string): Promise<LocalAttribute[]> {
   const [old, fresh, names] = await Promise.all([lstat(from), lstat(to), namesAt(from)])
   const lost = new Set<LocalAttribute>()

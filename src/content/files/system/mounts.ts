@@ -81,7 +81,10 @@ export async function fileSystemAt(path: string): Promise<FileSystemType> {
   return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
 }
 
-/** True only for a known file system that this kernel implements. It blocks the thread. */
+/**
+ * True only if the file system's type is known, and is neither a network file system nor FUSE. The call blocks the
+ * thread.
+ */
 export function isLocalDisk(path: string): boolean {
   try {
     return platform.hasLinuxCalls && types.get(statfsSync(path).type >>> 0)?.remote === false

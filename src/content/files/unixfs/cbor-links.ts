@@ -9,7 +9,7 @@ const major = { count: 0, bytes: 2, text: 3, list: 4, map: 5, tag: 6 } as const
 const [falseByte, nullByte] = [0xf4, 0xf6]
 const cidTag = 42
 const depthMax = 32
-/** The smallest number that needs 1, 2, 4 or 8 bytes after the first. */
+/** The smallest numbers whose canonical encoding has 1, 2, 4 and 8 bytes after an item's initial byte. */
 const smallest = [24, 2 ** 8, 2 ** 16, 2 ** 32]
 
 /** The links in order, or undefined if the block needs the full decoder. */

@@ -15,7 +15,10 @@ export interface Link {
   tsize: number
 }
 
-/** A link in a tenth of the memory of a CID object, since a directory can have any number of entries. */
+/**
+ * A compact form of `Link`, which needs a tenth of the memory of a CID object. That matters because a directory can
+ * have any number of entries.
+ */
 export interface PackedLink {
   name: string
   /** The CID's bytes as a Latin-1 string. */

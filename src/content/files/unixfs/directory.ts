@@ -10,7 +10,7 @@ import { directoryBlock, type Part, partOf } from './unixfs.ts'
 /** Yields the blocks, children first, and returns the root. The entries must have distinct names, in any order. */
 export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?: Uint8Array): Generator<Block, Part> {
   const namesAndCids = entries.reduce((sum, { name, cid }) => sum + Buffer.byteLength(name) + cid.length, 0)
-  // A block has all the names and CIDs in it, so past the threshold there is no need to build it.
+  // A single block would contain all names and CIDs. If those alone exceed the threshold, it need not be built.
   if (namesAndCids <= profile.shardAboveBytes) {
     const block = directoryBlock(profile, entries.toSorted(byNameBytes).map(unpacked), more)
     if (profile.shardBy === 'links-bytes' || block.bytes.byteLength <= profile.shardAboveBytes) {
@@ -21,7 +21,10 @@ export function* directoryBlocks(profile: Profile, entries: PackedLink[], more?:
   return yield* shardBlocks(profile, entries, more)
 }
 
-/** The order of the names' UTF-8 bytes. JavaScript compares UTF-16 units, where surrogates come before U+E000. */
+/**
+ * Compares names by their UTF-8 bytes. JavaScript's `<` differs: it compares UTF-16 units, where surrogates come before
+ * U+E000.
+ */
 export function byNameBytes(one: { name: string }, other: { name: string }): number {
   return compareByCodePoint(one.name, other.name)
 }

@@ -14,7 +14,7 @@ export class FileLayout {
     this.#profile = profile
   }
 
-  /** Takes the next leaf; gives the inner nodes that it completed. */
+  /** Adds the next leaf, and returns the inner nodes that were closed to make room for it. */
   add(leaf: Part): Block[] {
     const done: Block[] = []
     this.#addAt(0, leaf, done)

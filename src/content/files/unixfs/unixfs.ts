@@ -15,7 +15,7 @@ import { decodePb, encodePb, type Link } from './dag-pb.ts'
 import { decodedAs } from './links.ts'
 import type { Profile } from './profiles.ts'
 
-/** The root of a file, directory or link that was built, as its parent links to it. */
+/** The CID and sizes that a parent needs to link to a node: a file, part of a file, directory or symbolic link. */
 export interface Part {
   cid: CID
   /** Bytes of all blocks at and below it. */

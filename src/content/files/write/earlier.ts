@@ -23,7 +23,7 @@ export interface EarlierDeps {
 }
 
 export interface EarlierOptions extends Abortable {
-  /** The files that this run wrote. Files that it found in place, or that have changed since, do not match. */
+  /** The files that this `get` wrote, excluding those that it found already present or that have changed since. */
   placed: PlacedFiles
   /** Remove the files that the content no longer has. If false, only the stored fingerprints are updated. */
   remove: boolean

@@ -14,7 +14,10 @@ export interface FillOptions extends Using {
   onWritten?: (part: Leaf) => void
 }
 
-/** Resolves when all of it is written. Throws IS_DIRECTORY, NOT_FILE, DAG_INVALID, and what the reader and the disk throw. */
+/**
+ * Resolves when the whole file is written. Throws IS_DIRECTORY, NOT_FILE, DAG_INVALID, and what the reader and the disk
+ * throw.
+ */
 export async function fillFrom(
   reader: BlockReader,
   root: CID,

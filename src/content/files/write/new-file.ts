@@ -7,7 +7,7 @@ import { closeFile, openDirect, readAt, setLength, writeAt } from '../system/dis
 
 /** Direct writes begin and end at multiples of this, in the file and in memory. */
 const pageBytes = 4_096
-/** Below this an ordinary write is as cheap. */
+/** The smallest write that uses direct I/O. For smaller ones, a buffered write is just as cheap. */
 const directBytes = 64 * 1024
 /** Runs of zeros of this size are not written, and become holes. */
 const zeros = Buffer.alloc(directBytes)
@@ -20,7 +20,7 @@ export class NewFile {
   readonly #path: string
   /** True if the file is resumed from an earlier attempt. */
   readonly isBegun: boolean
-  /** Its final size. Where that is known, zeros are left as holes. */
+  /** The file's final size. If it is known and the file is not resumed, long runs of zeros are left as holes. */
   sizeBytes: number | undefined
   #extended: Promise<void> | undefined
   #direct: Promise<number | undefined> | undefined

@@ -23,7 +23,7 @@ export interface SmallFilesDeps {
   replaces: boolean
 }
 
-/** The smallest batch that is worth sending to the file thread. */
+/** The smallest batch that is worth sending to the worker thread (system/file-thread.ts). */
 const manyFiles = 16
 
 export class SmallFiles {
@@ -98,7 +98,7 @@ async function placeAll(deps: SmallFilesDeps, files: Gathered[]): Promise<void> 
   if (failures.length > 0) throw failures[0]
 }
 
-/** Writes a batch in the file thread, and returns the files that did not reach their paths. */
+/** Writes a batch in the worker thread, and returns the files that did not reach their paths. */
 async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<Gathered[]> {
   const left: Gathered[] = []
   await writeAll(deps, files, async (written) => {

@@ -1,7 +1,7 @@
-// Writes the content of an untrusted DAG to the disk. Nothing is ever written outside the target: names are validated,
-// only real directories are entered, symbolic links are created last and never followed, and files are renamed into
-// place, which replaces a link instead of its target. A link may therefore safely point anywhere. Running it again
-// resumes the work, because files with the right content are left alone.
+// Writes the content of an untrusted DAG to the disk. The DAG cannot cause a write outside the target: names are
+// validated, only real directories are entered, symbolic links are created last and never followed, and files are
+// renamed into place, which replaces a link instead of its target. A link may therefore safely point anywhere. Running
+// it again resumes the work, because files with the right content are left alone.
 
 import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'

@@ -127,7 +127,10 @@ export class WrittenPieces implements Worker {
   }
 }
 
-/** Records the pieces of one file while it is written. A crash loses only the locations of the last second. */
+/**
+ * Records the pieces of one file while it is written. Locations are saved at most once a second, and a crash loses
+ * those that are not saved yet.
+ */
 export class PiecesOfFile {
   readonly #deps: WrittenPiecesDeps
   readonly #key: string
