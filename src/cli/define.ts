@@ -137,6 +137,6 @@ export function onAnyPeer(doing: string, action: PeerAction): Action {
 export function count(what: string, text: string): number {
   const value = Number(text)
   if (!Number.isInteger(value) || value < 1)
-    throw new NodeError('REQUEST_INVALID', `'${text}' is not a number of ${what}`)
+    throw new NodeError('REQUEST_INVALID', `'${text}' is not a number of ${what}; give a whole number, 1 or more`)
   return value
 }

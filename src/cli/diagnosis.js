@@ -9,7 +9,7 @@ const root = resolve(fileURLToPath(new URL('../..', import.meta.url)))
 /** @param {string} path */
 const has = (path) => existsSync(join(root, path))
 const isCheckout = has('src/cli/main.ts')
-const reinstall = "run 'npm run install:command' in a clone"
+const reinstall = "run 'npm run install:command' in a clone of the potluck repository"
 
 /** Returns an error message if glibc is too old for lmdb's prebuilt library; undefined otherwise, or without glibc. */
 export function oldGlibc() {
@@ -41,7 +41,7 @@ export function oldNode() {
 export function loadFailure(error) {
   const known = oldGlibc() ?? unbuilt()
   if (process.env.POTLUCK_DEBUG || (isCheckout && !known)) throw error
-  return known ?? `potluck cannot be loaded (${error.message.split('\n')[0]}): to install it again, ${reinstall}`
+  return known ?? `potluck cannot be loaded (${error.message.split('\n')[0]}): to reinstall potluck, ${reinstall}`
 }
 
 /** @param {string} node A downloaded Node.js that does not start. */

@@ -140,7 +140,10 @@ export function previewText(preview: PreviewInfo): string {
     forget: `${peerId} is forgotten`,
     zone: `this peer moves to zone '${zone}'`,
   }
-  const moved = pins === 0 ? 'nothing is copied' : `${counted(pins, 'pin')} with up to ${formatSize(bytes)} are copied`
+  const moved =
+    pins === 0
+      ? 'nothing is copied'
+      : `${counted(pins, 'pin')} with up to ${formatSize(bytes)} ${pins === 1 ? 'is' : 'are'} copied`
   const lines = [`if ${when[change]}: ${moved}`]
   lines.push(...Object.entries(byPeer).map(([peer, bytes]) => `  up to ${formatSize(bytes)} to ${peer}`))
   if (short > 0)

@@ -15,6 +15,6 @@ export async function sourceAt(path: string): Promise<AsyncIterable<Uint8Array>>
     const why = isMissing ? 'there is no such file' : sentenceOf(error)
     throw new NodeError(isMissing ? 'FILE_MISSING' : 'REQUEST_INVALID', `${path}: ${why}`)
   })
-  if (stats.isDirectory()) throw new NodeError('REQUEST_INVALID', `${path} is a folder, and a file is needed`)
+  if (stats.isDirectory()) throw new NodeError('REQUEST_INVALID', `${path} is a directory, and a file is needed`)
   return createReadStream(path, { highWaterMark: 1 << 20 })
 }

@@ -161,7 +161,7 @@ test('a name that is not UTF-8 is reported, and only that entry is skipped', asy
   await writeFile(`${folder}/good`, '2')
   const added = await program.run(home, ['add', '--no-pin', folder, folder])
   assert.equal(added.code, 1)
-  assert.match(added.stderr, /everything else was added, but 2 files or folders were left out/)
+  assert.match(added.stderr, /2 files or directories were left out, .*; everything else was added/)
   assert.deepEqual(
     added.lines.map(({ size, misnamed }) => [size, misnamed]),
     [

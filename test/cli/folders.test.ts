@@ -198,7 +198,7 @@ test('a removed folder is restored from the trash with its versions, even on a m
 test('a path that cannot be shared is refused with a reason', async () => {
   await writeFile(program.path('file'), 'a file')
   for (const [path, why] of [
-    [program.path('nowhere'), /there is no such file or folder/],
+    [program.path('nowhere'), /there is no such file or directory/],
     [program.path('file'), /is not a directory/],
     [join(anna.home, 'blocks'), /is in potluck's home directory/],
   ] as const) {
@@ -225,7 +225,7 @@ test('a path that cannot be shared is refused with a reason', async () => {
   }
   for (const [path, why] of [
     [program.path('nowhere'), /there is no such file/],
-    [here, /is a folder/],
+    [here, /is a directory/],
   ] as const)
     assert.match((await anna.run('folder', 'put', 'again', path)).stderr, why)
   await mkdir(program.path('bare'))

@@ -51,7 +51,7 @@ export const registerAdd: Register = (parent) =>
       'potluck add photos --copies 3 --wait 2     return when two members hold it',
       'potluck add film.mov --offload             store it on other members only',
       'potluck add build.tar --expires 30d',
-      'potluck add --reference /srv/videos    share a folder without a second copy',
+      'potluck add --reference /srv/videos    add a directory without a second copy',
     ],
     async action(context, paths, given) {
       const flags = given as unknown as AddFlags
@@ -94,7 +94,7 @@ function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
   if (skipped > 0)
-    yield `${skipped} entries of ${path} were left out: pipes, sockets, devices or potluck's home directory`
+    yield `${counted(skipped, 'entry', 'entries')} of ${path} ${skipped === 1 ? 'was' : 'were'} left out: pipes, sockets, devices or potluck's home directory`
 }
 
 function isCid(text: string): boolean {
@@ -111,8 +111,8 @@ function isPinned(added: Added): added is Added & { copies: number; held: number
 
 // The error message for entries with non-UTF-8 names. Unlike skipped pipes they have content, so the command fails.
 function incomplete(misnamed: number): string {
-  const what = misnamed === 1 ? '1 file or folder was' : `${misnamed} files or folders were`
-  return `everything else was added, but ${what} left out: names that are not UTF-8 cannot be kept; rename them and add again`
+  const what = counted(misnamed, 'file or directory was', 'files or directories were')
+  return `${what} left out, because names that are not UTF-8 cannot be stored; everything else was added. Rename ${misnamed === 1 ? 'it' : 'them'} and add again`
 }
 
 function requireNamable(name: string, paths: string[], { onlyHash }: AddFlags): void {

@@ -7,7 +7,7 @@ import { systemRandom } from '../../base/random.ts'
 import { carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
 import { lastName } from '../../core/ref.ts'
-import { formatSize } from '../../core/units.ts'
+import { counted, formatSize } from '../../core/units.ts'
 import type { Context } from '../context.ts'
 import { define, onAnyPeer, type Register } from '../define.ts'
 import { sourceAt } from '../source.ts'
@@ -44,7 +44,10 @@ export const registerCar: Register = (parent) => {
           signal,
           onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
         })) {
-          await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
+          await output.result(
+            imported,
+            `${imported.cid}  ${counted(imported.blocks, 'block')}, ${formatSize(imported.bytes)}`,
+          )
           if (imported.note) output.say(imported.note)
         }
       }
@@ -63,7 +66,7 @@ async function writeCar(
 ): Promise<{ cid: string; size: number }> {
   let size = 0
   let beginning: Uint8Array = new Uint8Array()
-  const counted = async function* () {
+  const measured = async function* () {
     for await (const bytes of peer.exportCar(ref, { signal, onProgress: output.progress })) {
       size += bytes.byteLength
       if (target === 'place') output.progress({ phase: 'writing', done: size, unit: 'bytes', note: path })
@@ -71,8 +74,8 @@ async function writeCar(
       yield bytes
     }
   }
-  if (target === 'place') await writeWhole({ random: systemRandom }, path, counted())
-  else await writeToStream(output, { path, target }, counted())
+  if (target === 'place') await writeWhole({ random: systemRandom }, path, measured())
+  else await writeToStream(output, { path, target }, measured())
   // The REF may be a name, so read the root CID from the CAR's header.
   const [root] = await carRoots(Readable.from([beginning]))
   return { cid: String(root), size }

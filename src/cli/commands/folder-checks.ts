@@ -36,7 +36,8 @@ export function registerFolderChecks(folder: Parameters<Register>[0], statusText
   define(folder, {
     name: 'revert',
     args: '<name> [path...]',
-    summary: 'undo held files and the local changes of a receive-only folder; the local files are moved out of it',
+    summary:
+      'replace held files, and local changes in a receive-only folder, with the shared state; the local files are moved aside',
     examples: ['potluck folder revert photos', 'potluck folder revert photos 2026/beach.jpg'],
     action: onPeer(async ({ peer, output, signal }, [name = '', ...paths]) => {
       const reverted = await peer.folders.revert(name, { ...(paths.length > 0 && { paths }), signal })

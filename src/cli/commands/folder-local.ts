@@ -9,7 +9,7 @@ export const registerFolderLocal: Register = (folder) => {
     name: 'select',
     args: '<name> [subpath...]',
     summary:
-      'keep only these paths of a folder on this machine, or available offline if it has no directory here; without paths, show the selection',
+      'keep only these paths of a folder on this machine; for a folder without a directory here, keep them available offline; without paths, show the selection',
     flags: [
       ['--all', 'keep the whole folder again'],
       ['--none', 'keep no file of a mounted folder available offline'],
@@ -26,7 +26,7 @@ export const registerFolderLocal: Register = (folder) => {
       else if (selected.only.length === 0) output.say('nothing is selected; files are fetched as they are read')
       else if (only)
         output.say(
-          'the selected paths stay available offline; in a directory, other files are removed from this machine once other machines have proven their copies',
+          'the selected paths stay available offline; if the folder has a directory here, its other files are removed from this machine once other machines have proven their copies',
         )
       warnMissing(output, selected.missing)
     }),

@@ -29,7 +29,7 @@ export const registerFolderSet: Register = (folder) =>
       ['--keep-yearly <count>', 'number of yearly snapshots to keep; older ones are removed permanently'],
       [
         '--history-max <size>',
-        "delete the oldest versions of the largest histories beyond this size, on all machines; 'none' removes the limit",
+        "limit the total size of earlier versions, on all machines: files with the largest histories lose their oldest versions; 'none' removes the limit",
       ],
       [
         '--reads <policy>',

@@ -33,7 +33,7 @@ export const registerFolderSnapshots: Register = (folder) => {
         const result = await peer.folders.removeSnapshot(name, label, { signal })
         await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
         return output.say(
-          "content that is also an earlier version stays until that expires; 'potluck folder purge' deletes it at once",
+          "content of the snapshot that is also an earlier version of a file stays until that version expires; 'potluck folder purge' deletes it at once",
         )
       }
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
@@ -45,7 +45,7 @@ export const registerFolderSnapshots: Register = (folder) => {
       output.say(
         taken.unshared?.length
           ? `restoring this snapshot would undo those changes too; to get a copy of it instead: ${restore} -o DIR`
-          : `to go back to it: ${restore}`,
+          : `to restore this snapshot: ${restore}`,
       )
     }),
   })

@@ -181,7 +181,7 @@ function listedLine(
 ): string {
   const kind =
     isAmbiguous && id
-      ? `  (${isPrivate ? 'private' : 'plain'}; name it by its ID, ${id})`
+      ? `  (${isPrivate ? 'private' : 'plain'}; another folder has the same name, so in commands use its ID, ${id})`
       : isPrivate
         ? '  (private)'
         : ''

@@ -77,7 +77,11 @@ function visibleLines({ folders, pins, names, keys }: Visible, members: readonly
   ].filter(Boolean)
   return [
     ...(things.length > 0 ? [`${whom} can read and change: ${things.join('; ')}`] : []),
-    ...(keys > 0 ? ["a key that is not limited to folders also opens those of the cluster; see 'potluck key ls'"] : []),
+    ...(keys > 0
+      ? [
+          "an access key of this machine that is not limited to folders also opens the cluster's plain folders; see 'potluck key ls'",
+        ]
+      : []),
   ].map(oneLine)
 }
 

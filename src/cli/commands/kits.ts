@@ -162,7 +162,9 @@ async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promi
   const key = parseKitKey(typed)
   const nodes = nodesIn(key.addresses.flatMap((bytes) => unpackAddress(bytes) ?? []))
   if (!nodes || (await peer.config('rendezvous')).rendezvous !== 'off') return typed
-  output.say(`unless you have set 'rendezvous' to off, this kit uses it while the command runs: ${disclosureOf(nodes)}`)
+  output.say(
+    `unless you have set 'rendezvous' to off, this kit uses the rendezvous while the command runs: ${disclosureOf(nodes)}`,
+  )
   if ((await agrees('use the rendezvous?', signal)) !== false) return typed
   return formatKitKey({ ...key, addresses: key.addresses.filter((bytes) => !isRendezvous(unpackAddress(bytes) ?? '')) })
 }

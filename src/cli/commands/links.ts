@@ -30,7 +30,7 @@ export const registerLinks: Register = (parent) => {
       ['--expires <time>', 'expire after a duration or on a date, such as 7d (default: never; 7d with --upload)'],
       ['--password', 'protect the link with a password, read from a prompt or the first line of piped stdin'],
       ['--name <name>', 'title shown to visitors (default: the last segment of REF)'],
-      ['--as-it-is-now', 'link to a snapshot instead of following changes to the name or folder'],
+      ['--as-it-is-now', 'link to the current content instead of following later changes to the name or folder'],
       ['--upload', 'receive files into a directory of a shared folder; senders cannot see or replace files'],
       ['--max-size <size>', 'with --upload: maximum total size of the uploads (default: 1GB)'],
     ],

@@ -3,6 +3,7 @@
 // also has `potluck recover`, which resumes strict operations after a majority is lost.
 
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
+import { shellWord } from '../../base/shell-word.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { limits } from '../../core/limits.ts'
@@ -205,7 +206,8 @@ function registerPolicy(name: Parameters<Register>[0]): void {
 function registerRecover(parent: Parameters<Register>[0]): void {
   define(parent, {
     name: 'recover',
-    summary: 'resume strict operations after a majority of their owners is permanently lost',
+    summary:
+      'resume strict (majority) reads and writes after too many members are permanently lost; needs --accept-loss to proceed',
     flags: [['--accept-loss', 'accept that writes held only by the lost members are gone']],
     examples: ['potluck recover', 'potluck recover --accept-loss'],
     action: onPeer(async ({ peer, output, signal }, _args, { acceptLoss }) => {
@@ -243,7 +245,9 @@ function writing(flags: Record<string, unknown>) {
 function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
   const counted = wanted > 0 ? `  (${acks} of ${wanted})` : ''
   const others = conflicts.map((other) => `\n  conflicts with  ${other ?? '(removed)'}`).join('')
-  const advice = conflicts.length > 0 ? `\n  choose with 'potluck name set ${name} --merge VALUE'` : ''
+  // A name that starts with a dash gets `--` before it, and flags must precede that.
+  const words = name.startsWith('-') ? `--merge VALUE ${shellWord(name)}` : `${shellWord(name)} --merge VALUE`
+  const advice = conflicts.length > 0 ? `\n  choose with 'potluck name set ${words}'` : ''
   return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
 }
 

@@ -75,7 +75,8 @@ const registerGet: Register = (parent) =>
         got,
         `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`,
       )
-      if (got.removed) output.say(`${got.removed} ${got.removed === 1 ? 'file' : 'files'} removed: gone at the source`)
+      if (got.removed)
+        output.say(`${got.removed} ${got.removed === 1 ? 'file' : 'files'} removed that the source no longer has`)
       if (got.foreign?.length) output.say(foreignText(got.foreign))
     },
   })
@@ -83,7 +84,7 @@ const registerGet: Register = (parent) =>
 function foreignText(foreign: readonly string[]): string {
   const shown = foreign.slice(0, 5).map((path) => `\n  ${oneLine(path)}`)
   const more = foreign.length > 5 ? `\n  and ${foreign.length - 5} more` : ''
-  return `left alone, since they are not from the source, or were changed here:${shown.join('')}${more}`
+  return `these files were left alone, since they are not from the source, or were changed here:${shown.join('')}${more}`
 }
 
 const registerCat: Register = (parent) =>

@@ -61,7 +61,7 @@ function checkSizes(sizes: readonly number[]): void {
     if (size * memberBytes > free)
       throw new NodeError(
         'REQUEST_INVALID',
-        `${size} members take ${formatSize(size * memberBytes)} of memory, and there are ${formatSize(free)} free`,
+        `${size} simulated members need ${formatSize(size * memberBytes)} of memory, and only ${formatSize(free)} is available`,
       )
   }
 }

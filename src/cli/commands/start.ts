@@ -151,7 +151,7 @@ async function start(
     ...protocols.lines,
     isLogged(form)
       ? "see it in a browser: 'potluck ui'"
-      : `see it in a browser: ${ready.page} (once; later 'potluck ui')`,
+      : `see it in a browser: ${ready.page} (the link works once; 'potluck ui' makes a new one)`,
     ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))

@@ -27,6 +27,6 @@ export const registerWait: Register = (parent) =>
       if (settled.pins > 0) lines.push(`${counted(settled.pins, 'pin')} with all possible copies`)
       await output.result(settled, ['done', ...lines].join('\n  '))
       const [unsafe] = settled.findings ?? []
-      if (unsafe) output.say(oneLine(`NOT SAFE all the same: ${unsafe.message}; ${unsafe.mend}`))
+      if (unsafe) output.say(oneLine(`NOT SAFE although the wait has ended: ${unsafe.message}; ${unsafe.mend}`))
     },
   })

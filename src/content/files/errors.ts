@@ -42,7 +42,7 @@ export function diskError(error: unknown, doing: string, path: string): FilesErr
   switch (codeOf(error)) {
     case 'ENOENT':
     case 'ENOTDIR':
-      return failed('NOT_FOUND_PATH', 'there is no such file or folder')
+      return failed('NOT_FOUND_PATH', 'there is no such file or directory')
     case 'EACCES':
     case 'EPERM':
       return failed('PERMISSION', `you do not have permission${permissionHint(error)}`)

@@ -81,7 +81,7 @@ export class CallServer {
 
   #refuse(id: number, error: unknown): void {
     if (!(error instanceof CodedError) && !this.#ended.signal.aborted)
-      this.#log.error(`an answer on ${this.#channel.protocol} failed: ${sentenceOf(error)}`)
+      this.#log.error(`handling a request on ${this.#channel.protocol} failed: ${sentenceOf(error)}`)
     this.#writer.put({ id, kind: frameKinds.refusal, payload: refusalBytes(error) })
   }
 

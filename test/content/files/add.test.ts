@@ -185,7 +185,7 @@ test('errors name the missing path or unreadable file', async (context) => {
   const missing = join(home, 'missing')
   await assert.rejects(addPath({ writer: discardingWriter }, missing, everything), {
     code: 'NOT_FOUND_PATH',
-    message: `cannot read '${missing}': there is no such file or folder`,
+    message: `cannot read '${missing}': there is no such file or directory`,
   })
   if (process.getuid?.() === 0) return // The superuser may read everything.
   await makeTree(join(home, 'tree'), { folder: { secret: file('1') } })

@@ -164,7 +164,7 @@ test('a path that leads nowhere names the part that is missing', async () => {
   const cases: [string, string][] = [
     ['b', `there is no 'b' in ${root}`],
     ['a/b/c', `there is no 'b' in ${root}/a`],
-    ['a/file/c', `there is no 'c' in ${root}/a/file: it is a file, not a folder`],
+    ['a/file/c', `there is no 'c' in ${root}/a/file: it is a file, not a directory`],
     ['a/link/c', `there is no 'c' in ${root}/a/link: it is a symbolic link, which paths do not follow`],
   ]
   for (const [path, message] of cases)

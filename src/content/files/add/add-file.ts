@@ -175,7 +175,8 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
   let clone: Clone | undefined
   try {
     const before = await describeOpen(descriptor, path)
-    if (!before.isFile()) throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a folder or a link`)
+    if (!before.isFile())
+      throw new FilesError('SPECIAL_FILE', `'${path}' is not a file, a directory or a symbolic link`)
     sizeBytes = before.size
     clone = use === 'reference' || use === 'only' ? undefined : await run.clone(path, sizeBytes)
     origin = use && { path, mtimeMs: before.mtimeMs, use }

@@ -205,7 +205,7 @@ class Tree {
 
   async #walk(folder: OpenDirectory, depth: number): Promise<void> {
     if (depth > limits.pathDepthMax)
-      throw new FilesError('TOO_DEEP', `'${folder.path}' is more than ${limits.pathDepthMax} folders deep`)
+      throw new FilesError('TOO_DEEP', `'${folder.path}' is more than ${limits.pathDepthMax} directories deep`)
     const { entries, misnamed } = await readFolder(folder.path)
     for (const name of misnamed) this.#run.skipMisnamed(join(folder.path, name))
     for (const entry of entries) {

@@ -47,7 +47,7 @@ export function insideOf(path: string): string[] {
     if (name === '..' && inside.pop() === undefined)
       throw new FilesError(
         'NAME_INVALID',
-        `the folder has an entry '${path.slice(0, 80)}', which would be extracted outside the folder`,
+        `the directory has an entry '${path.slice(0, 80)}', which would be extracted outside the directory`,
       )
     if (name !== '' && name !== '.' && name !== '..') inside.push(name)
   }

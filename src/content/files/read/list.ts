@@ -100,7 +100,7 @@ const rootItem = { path: '', depth: 0, shardDepth: 0 }
 function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: number }): Item[] {
   const node = unixfsOf(block)
   if (at.depth > limits.pathDepthMax)
-    throw new FilesError('DAG_INVALID', `the folder has more than ${limits.pathDepthMax} levels`)
+    throw new FilesError('DAG_INVALID', `the directory has more than ${limits.pathDepthMax} levels`)
   const inside = (name: string) => (at.path === '' ? name : `${at.path}/${name}`)
   if (node.type === 'directory' && at.shardDepth === 0)
     return node.links.map(({ name, cid, tsize }) => ({ ...at, cid, tsize, path: inside(name), kind: 'entry' as const }))
@@ -117,6 +117,6 @@ function itemsIn(block: Block, at: { path: string; depth: number; shardDepth: nu
 
 function notDirectory(block: Block, shardDepth: number): FilesError {
   return shardDepth === 0
-    ? new FilesError('NOT_DIRECTORY', `${block.cid} is not a folder`)
+    ? new FilesError('NOT_DIRECTORY', `${block.cid} is not a directory`)
     : new FilesError('DAG_INVALID', `block ${block.cid} is not a valid shard of its directory`)
 }

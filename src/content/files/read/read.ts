@@ -85,7 +85,7 @@ export function fileOf(block: Block): FileNode {
   const node = unixfsOf(block)
   if (node.type === 'file') return node
   if (node.type === 'directory' || node.type === 'shard')
-    throw new FilesError('IS_DIRECTORY', `${block.cid} is a folder, not a file`)
+    throw new FilesError('IS_DIRECTORY', `${block.cid} is a directory, not a file`)
   throw new FilesError(
     'NOT_FILE',
     `${block.cid} is ${node.type === 'symlink' ? 'a symbolic link' : 'data'}, not a file`,

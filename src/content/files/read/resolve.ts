@@ -76,7 +76,7 @@ async function follow(
   const name = ref.path[depth]!
   // Invalid UTF-8 in a name decodes to U+FFFD, so a name with that character cannot be filtered by its bytes.
   const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
-  if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a folder`)
+  if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a directory`)
   if (node.type === 'symlink')
     throw notFound(`there is no '${name}' in ${parent}: it is a symbolic link, which paths do not follow`)
   const link =

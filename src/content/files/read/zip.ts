@@ -34,7 +34,7 @@ export class ZipMemoryBudget {
     if (bytes > this.#bytes)
       throw new FilesError(
         'ARCHIVES_FULL',
-        'this folder has too many entries for the memory available for ZIP archives; download its subfolders separately',
+        'this directory has too many entries for the memory available for ZIP archives; download its subdirectories separately',
       )
     this.#bytes -= bytes
   }
@@ -130,7 +130,7 @@ function pathOf(top: string, name: string, type: 'file' | 'directory'): string {
   const root = insideOf(top.replaceAll('/', '_').replace(/^(\w+):/, '$1_')).join('/') || 'files'
   const path = [root, ...insideOf(name)].join('/').replaceAll('\\', '_') + (type === 'directory' ? '/' : '')
   if (Buffer.byteLength(path) > pathBytesMax)
-    throw new FilesError('DAG_TOO_LARGE', 'a path in this folder is too long for ZIP')
+    throw new FilesError('DAG_TOO_LARGE', 'a path in this directory is too long for ZIP')
   return path
 }
 

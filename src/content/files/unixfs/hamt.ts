@@ -54,7 +54,7 @@ function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8
   if (depth === levelsMax(profile.shardBits))
     throw new FilesError(
       'NAME_INVALID',
-      `'${entries[0]!.entry.name}' and '${entries[1]!.entry.name}' have the same hash`,
+      `the names '${entries[0]!.entry.name}' and '${entries[1]!.entry.name}' have the same hash, and cannot be stored in one large directory; rename one of them`,
     )
   for (let from = 0; from < entries.length; ) {
     const slot = entries[from]!.hash.charCodeAt(depth)

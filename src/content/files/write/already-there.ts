@@ -38,7 +38,7 @@ export async function hasContent(
 
 /** Throws TARGET_EXISTS or SPECIAL_FILE unless a file may take the place of what is there. */
 export async function requireOverwritable(path: string, stats: Stats, { overwrite = false }): Promise<void> {
-  if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a folder is in its place`)
+  if (stats.isDirectory()) throw new FilesError('TARGET_EXISTS', `cannot write '${path}': a directory is in its place`)
   await requireReplaceable(path, stats)
   if (!overwrite)
     throw new FilesError(

@@ -42,7 +42,7 @@ const { encode, decode } = message(
     /** The name of each file, and its fingerprint right after it was written. */
     files: flat('list of files', { name: text('name', limits.nameUnitsMax), mark: text('mark', 64) }, 2 ** 32 - 1),
   }),
-  { refuse: (what) => new FilesError('DISK_FAILED', `the saved list of files written to a folder has ${what}`) },
+  { refuse: (what) => new FilesError('DISK_FAILED', `the saved list of files written to a directory has ${what}`) },
 )
 
 /** Call once a directory is completely written. Records its files, and removes those that the content no longer has. */

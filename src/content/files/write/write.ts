@@ -160,7 +160,7 @@ class Writing implements AsyncDisposable {
     this.#target = path
     const node = unixfsOf(root)
     if (node.type === 'node')
-      throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a folder; export it as a CAR instead`)
+      throw new FilesError('NOT_FILE', `${root.cid} is neither a file nor a directory; export it as a CAR instead`)
     if (node.type === 'directory' || node.type === 'shard') {
       // The target itself may be a symbolic link to a directory, because the user chose it and not the DAG.
       const fresh = await makeFolders(path)
@@ -244,7 +244,7 @@ class Writing implements AsyncDisposable {
     if (!stats?.isDirectory())
       throw new FilesError(
         'TARGET_EXISTS',
-        `cannot make the folder '${path}': ${stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'} is in its place`,
+        `cannot create the directory '${path}': ${stats?.isSymbolicLink() ? 'a symbolic link' : 'a file'} is in its place`,
       )
     return false
   }
@@ -280,7 +280,7 @@ class Writing implements AsyncDisposable {
       }
       // Reject duplicate names, and names that this file system treats as equal, because one entry would be lost.
       if (names.has(name))
-        throw new FilesError('DAG_INVALID', `folder ${directory.cid} has two entries ${JSON.stringify(name)}`)
+        throw new FilesError('DAG_INVALID', `directory ${directory.cid} has two entries ${JSON.stringify(name)}`)
       const alike = foldedName(name)
       if (folded.has(alike)) this.#folds ??= await foldsNames(path, this.#random)
       if (folded.has(alike) && this.#folds)
@@ -309,7 +309,7 @@ class Writing implements AsyncDisposable {
         if (this.#folders.length >= limits.walkItemsMax)
           throw new FilesError(
             'DAG_TOO_LARGE',
-            `the DAG has more than ${limits.walkItemsMax} folders waiting to be written at one time`,
+            `the DAG has more than ${limits.walkItemsMax} directories waiting to be written at one time`,
           )
         this.#folders.push({ cid: block.cid, path })
         return
@@ -322,7 +322,7 @@ class Writing implements AsyncDisposable {
         this.#symlinks.push({ path, target: node.target })
         return
       case 'node':
-        throw new FilesError('NOT_FILE', `${block.cid}, which would be '${path}', is neither a file nor a folder`)
+        throw new FilesError('NOT_FILE', `${block.cid}, which would be '${path}', is neither a file nor a directory`)
     }
   }
 
