@@ -81,8 +81,9 @@ export class AccessKeys implements PeerKeys {
     )
 
   /**
-   * Checks the key that a device will get, without creating it. Without `folders` it is for the plain folders that exist now or, if
-   * there is none, for all plain folders. A default name avoids those in `taken`. Throws as `create` does.
+   * Checks the key that a device will get, without creating it. Without `folders` the key covers the plain folders that
+   * exist now or, if there are none yet, all future plain folders. A default name avoids those in `taken`. Throws as
+   * `create` does.
    */
   termsForDevice({
     name: given,
@@ -116,7 +117,10 @@ export class AccessKeys implements PeerKeys {
     )
   }
 
-  /** A device key's grant, or why it has none. `refused`: it exists but does not work here. Throws if unreadable. */
+  /**
+   * A device key's grant, or why it has none. `refused`: the key exists but does not work here. Throws if the key's
+   * record cannot be read.
+   */
   async stateOfDevice(id: string): Promise<Grant | 'refused' | 'removed' | 'unknown'> {
     const known = await this.#known(id)
     if (known) {

@@ -1,5 +1,6 @@
-// An access key as the cluster stores it, and what it allows. S3 signatures need the secret itself, so every machine that serves a
-// key knows it. The secret of a key for private folders is therefore encrypted with the keys of all of them.
+// An access key as the cluster stores it, and what it allows. S3 signatures need the secret itself, so every machine
+// that serves a key knows it. The secret of a key for private folders is therefore encrypted with the folder key of
+// each of those folders.
 
 import { base32upper } from 'multiformats/bases/base32'
 import { sha256 } from '../../core/block.ts'
@@ -35,7 +36,7 @@ const stored = map('access key', {
   folders: maybe(list('list of folders', text('folder', limits.recordKeyBytesMax), keyLimits.foldersMax)),
   isReadOnly: flag,
   isDevice: maybe(flag),
-  /** `isReadOnly` is then set too, for potluck versions that do not know this field. */
+  /** An append-only key has `isReadOnly` set too, so that older releases treat it as read-only. */
   isAppendOnly: maybe(flag),
   /** An admin key's secret is first encrypted to the machine that made it, then with any private folders' keys. */
   isAdmin: maybe(flag),
@@ -50,7 +51,7 @@ export const storedKeys = message(stored, {
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
 })
 
-/** What the holder of a key may do on this machine. */
+/** What a client with this access key may do on this machine. */
 export interface Grant {
   readonly id: string
   readonly name: string

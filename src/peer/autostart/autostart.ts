@@ -1,4 +1,5 @@
-// Registers the peer of a home with the system's service manager, and removes it again. It needs no running peer.
+// Installs, checks and removes the system service that starts the peer of a home directory. The peer need not be
+// running.
 import { existsSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
@@ -99,8 +100,8 @@ export class Autostart {
   }
 
   /**
-   * When run as root: the user who owns the home directory. Undefined if the peer has run as root, because the home
-   * directory then has root's files and the service must keep running as root.
+   * When run as root: the user who owns the home directory. Undefined if that is root, or if the peer has run as root,
+   * because the home directory then has root's files and the service must keep running as root.
    */
   async otherOwner(): Promise<Owner | undefined> {
     if ((await this.#system.machine({ assumesSystemd: true })).uid !== 0) return undefined
@@ -243,7 +244,7 @@ export class Autostart {
     )
   }
 
-  /** The service that starts this home, or else the one that would be installed. */
+  /** The service that starts this home directory's peer, or else the one that would be installed. */
   async #find(): Promise<Placed | undefined> {
     const machine = await this.#system.machine()
     if (!this.#serviceOn(machine)) return undefined
@@ -267,7 +268,10 @@ export class Autostart {
     return undefined
   }
 
-  /** The system service under both possible names. Before 0.4.0, only root's default home got the short name. */
+  /**
+   * The system service under both possible names. Before 0.4.0, only root's default home directory got the name without
+   * a suffix.
+   */
   #systemServices(machine: Machine, owner?: Owner): (Service | undefined)[] {
     return [true, false].map((isDefaultHome) => this.#serviceOn({ ...machine, uid: 0 }, { owner, isDefaultHome }))
   }

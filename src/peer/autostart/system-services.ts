@@ -15,13 +15,13 @@ export interface Machine {
 }
 
 export interface ServiceOptions {
-  /** The home of the peer. */
+  /** The peer's home directory. */
   home: string
   /** True for the home directory that is used without `--home`. Any other gets a service name with a suffix. */
   isDefaultHome: boolean
   /** The command that starts potluck, without potluck's own arguments. */
   command: readonly string[]
-  /** Different for every installation. */
+  /** A random ID of this installation, by which a running Windows login script notices that it was replaced. */
   installId: string
   /** The user that a system service runs as, unless that is root. */
   owner?: Owner | undefined
@@ -31,9 +31,9 @@ export interface Service {
   name: string
   file: string
   text: string
-  /** The home that an existing `file` starts, given its text. */
+  /** The home directory that an existing service file names, given the file's text. */
   homeIn(text: string): string | undefined
-  /** Only of a system service: whether an existing `file` runs it as root, given its text. */
+  /** Whether the service file with this text runs the peer as root. Defined only for a system-wide service. */
   runsAsRoot?(text: string): boolean
   /** Commands that register the service for the next login or boot, without starting it. */
   enable: string[][]
@@ -135,7 +135,8 @@ function launchd({ uid, userHome }: Machine, { home, command, owner }: ServiceOp
   const domain = forSystem ? 'system' : `gui/${uid}`
   const file = `${forSystem ? '' : userHome}/Library/${forSystem ? 'LaunchDaemons' : 'LaunchAgents'}/${name}.plist`
   const log = `${home}/service.log`
-  // launchd starts no job whose log it cannot open, as on an external disk. So the shell opens the log in the home.
+  // launchd starts no job whose log it cannot open, as on an external disk. So launchd gets `launchLog`, and the shell
+  // opens `log`.
   const launchLog = `${forSystem ? (owner?.userHome ?? '') : userHome}/Library/Logs/${name}.log`
   const start = 'test -f "$1/config.json" && exec 2>>"$1/service.log" && shift && exec "$@"'
   const isLoaded = `launchctl print ${domain}/${name} >/dev/null 2>&1`
@@ -171,7 +172,8 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
         ?.replace(/&lt;/g, '<')
         .replace(/&gt;/g, '>')
         .replace(/&amp;/g, '&'),
-    // launchd loads the files of that directory at login or boot, unless they are disabled. Over SSH the domain may not exist.
+    // launchd loads the files in LaunchAgents and LaunchDaemons at login or boot, unless they are disabled. Over SSH
+    // the domain may not exist.
     enable: [['/bin/sh', '-c', `launchctl enable ${domain}/${name} || true`]],
     switchedOff: {
       command: ['launchctl', 'print-disabled', domain],

@@ -7,7 +7,10 @@ import type { State } from '../../folders/map/types.ts'
 export const appendOnly = (what: string): CoreError =>
   new CoreError('ROLE_REFUSED', `this key is append-only, and cannot ${what}`)
 
-/** True for a file in the top-level `locks/`. Deeper ones need restic's naming: any directory may be called `locks`. */
+/**
+ * True for a file in the top-level `locks/`. In a deeper `locks/`, which may be an ordinary directory, the name must
+ * also be 64 hex digits, like restic's.
+ */
 export function isResticLock(key: string): boolean {
   return /^locks\/[^/]+$|\/locks\/[0-9a-f]{64}$/.test(key)
 }

@@ -1,5 +1,5 @@
 // The reading half of a bucket; buckets.ts adds the writes. Each read of objects first applies the writes that other
-// members have committed to the folder.
+// members have committed to the folder. If reads without a majority are allowed, it may miss some.
 import { Lru } from '../../base/lru.ts'
 import { decoded, type LifecycleRule, lifecycleRules } from '../../folders/bucket/formats.ts'
 import { infoOf, KeyVersions } from '../../folders/bucket/key-versions.ts'

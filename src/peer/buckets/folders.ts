@@ -1,5 +1,6 @@
-// The folders of the cluster as the holder of an access key may use them. The protocol adapters reach folders only through this,
-// so that none of them decides about rights. A folder that is not open on this machine is opened without a directory.
+// The folders of the cluster as a client with an access key may use them. Protocol adapters such as S3 and WebDAV reach
+// folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
+// without a directory.
 import type { CID } from 'multiformats/cid'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -89,7 +90,10 @@ export class ServedFolders {
     return isPrivate ? ids.length > 0 && ids.every((id) => covers(grant, id)) : covers(grant, name)
   }
 
-  /** A folder that is open here already, if the key can read it or, without a key, if it is plain. Asks no other machine. */
+  /**
+   * Returns the folder if it is already open here and `grant` covers it. Without a grant, only a plain folder is
+   * returned. Asks no other machine.
+   */
   ifOpen(grant: Grant | undefined, name: string): OpenFolder | undefined {
     const folder = this.#deps.needFolders().get(name)
     if (!folder) return undefined
@@ -97,7 +101,10 @@ export class ServedFolders {
     return covers({ folders: grant?.folders }, isPrivateId(options.id) ? options.id : options.name) ? folder : undefined
   }
 
-  /** Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine may not use it so. */
+  /**
+   * Throws FOLDER_UNKNOWN, FOLDER_PAUSED, UPGRADE_NEEDED, and ROLE_REFUSED if the key or this machine lacks the right
+   * for `use`.
+   */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
     requireUse(grant, (await folders.privateOf(name, { signal }))?.id ?? name.normalize('NFC'), use, name)
@@ -145,7 +152,10 @@ export class ServedFolders {
     await this.#deps.needFolders().end(name, { signal, sparedMs })
   }
 
-  /** Stores bytes durably with the CID that a shared directory gives them. If `content` throws, nothing is kept. */
+  /**
+   * Stores bytes durably with the CID that a directory scan would give the same file. If `content` throws, nothing is
+   * kept.
+   */
   async ingest({ store }: OpenFolder, content: AsyncIterable<Uint8Array>, options: Abortable): Promise<Ingested> {
     await using scope = new Scope()
     await using writer = store.writer(scope.use(store.lease('put into a folder')))

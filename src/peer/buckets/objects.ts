@@ -1,5 +1,5 @@
-// A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all members.
-// This file has only the types. buckets.ts implements them.
+// A folder as a bucket of objects: flat keys in byte order, and reads and writes that are linearizable across all
+// members, unless `onMinorityRead` allows stale reads. This file has only the types. buckets.ts implements them.
 import type { CID } from 'multiformats/cid'
 import type { Block } from '../../core/block.ts'
 import type { BucketSettings, LifecycleRule, Tags } from '../../folders/bucket/formats.ts'
@@ -12,7 +12,7 @@ import type { Grant } from '../access-keys/record.ts'
 
 export type { Annotations, BucketSettings, Consistency, DeleteMarker, LifecycleRule, ListQuery, Tags }
 
-/** Once a bucket has had versioning, `versionId` can be `null`. `list` gives no annotations. */
+/** Once a bucket has had versioning, `versionId` can be the text 'null', as in S3. `list` gives no annotations. */
 export type ObjectInfo = FileInfo & Annotations
 
 /** Content in the store that no folder refers to yet. Garbage collection spares it until it is disposed of. */
@@ -20,7 +20,7 @@ export interface Ingested extends AsyncDisposable {
   readonly cid: CID
   readonly sizeBytes: number
   readonly dagBytes: number
-  /** All of the content, if it is not in the store: the commit of the object stores it. */
+  /** Small content as one block that is still only in memory. The object's commit stores it. */
   readonly block?: Block | undefined
 }
 
@@ -90,13 +90,19 @@ export interface Bucket {
    * retention beyond the longest allowed lock.
    */
   configure(change: Partial<BucketSettings>): Promise<void>
-  /** Undefined removes it. Throws REQUEST_INVALID above `bucketLimits.documentBytesMax`. */
+  /**
+   * Stores a document, or removes it if `content` is undefined. Throws REQUEST_INVALID above
+   * `bucketLimits.documentBytesMax`.
+   */
   setDocument(name: DocumentName, content: Uint8Array | undefined): Promise<void>
 }
 
 export interface BucketOptions {
   signal: AbortSignal
-  /** Allows reads without a majority, and is called before each one is answered. Nothing that they return may lead to a write. */
+  /**
+   * Allows reads without a majority, and is called before each one is answered. Their results may be stale, so no write
+   * may be based on them.
+   */
   onMinorityRead?: ((consistency: Exclude<Consistency, 'linearizable'>) => void) | undefined
 }
 

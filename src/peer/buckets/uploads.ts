@@ -60,7 +60,10 @@ const resumableId = ({ options }: OpenFolder, identity: string): string =>
   sha256Text(`${options.id}/${identity}`, 'hex')
 const rootName = (id: string, part: UploadPart): string => `${rootPrefix}${id}/${part.number}/${part.cid}`
 
-/** The caller has checked that its key may use the folder. Methods that take an upload throw UPLOAD_UNKNOWN once it has ended. */
+/**
+ * Callers must check the client's access to the folder. `putPart`, `complete` and `abort` throw UPLOAD_UNKNOWN for an
+ * upload that has ended.
+ */
 export class Uploads implements Worker {
   readonly name = 'uploads'
   readonly #deps: UploadsDeps
@@ -119,7 +122,7 @@ export class Uploads implements Worker {
     return this.#rows(`part/${id}`).map(([, value]) => partRows.decode(value))
   }
 
-  /** Throws UPLOADS_FULL unless the disk can take so many more bytes of parts. */
+  /** Throws UPLOADS_FULL unless the disk can take `sizeBytes` more bytes of parts. */
   async requireRoom(sizeBytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await this.#deps.space()
     if (freeBytes - sizeBytes < reservedOf(totalBytes, reserves.content))

@@ -28,7 +28,7 @@ function rankOf(name: string, address: string): number {
   return address.startsWith('192.168.') ? 0 : isLocalIp(address) ? 1 : 2
 }
 
-/** Who can reach a listener at these hosts. A name is not resolved, and counts as one of the home network. */
+/** Who can reach a listener at these hosts. A host name is assumed to be in the local network (`home`). */
 export function opensFor(hosts: readonly string[]): Pairing['opens'] {
   if (hosts.every(isLoopback)) return 'machine'
   return hosts.some((host) => isIP(host) !== 0 && !isLocalIp(host)) ? 'everybody' : 'home'

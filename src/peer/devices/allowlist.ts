@@ -15,7 +15,7 @@ export interface Rule {
 const read = (...args: string[]): Rule => ({ use: 'read', args })
 const write = (...args: string[]): Rule => ({ use: 'write', args })
 
-/** By the path of the operation. */
+/** The rule for each allowed operation, keyed by its API path. */
 export const folderRules: Readonly<Record<string, Rule>> = {
   'folder/files': read('file'),
   'folder/browse': {

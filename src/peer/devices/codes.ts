@@ -8,7 +8,7 @@ import { deviceLimits } from './limits.ts'
 
 interface Code {
   terms: KeyTerms
-  /** By the wall clock, which also runs while the machine sleeps. */
+  /** When the code expires. It uses the wall clock, which also runs while the machine sleeps. */
   expiresMs: number
   state: 'unused' | 'used' | 'replaced'
 }
@@ -22,7 +22,7 @@ const refusals = {
 
 export class PairingCodes {
   readonly #deps: { clock: Clock; random: Random }
-  /** By hash, so that the time of a lookup reveals nothing about a code. */
+  /** The codes, keyed by their hash so that the time of a lookup reveals nothing about a code. */
   readonly #codes = new Map<string, Code>()
 
   constructor(deps: { clock: Clock; random: Random }) {

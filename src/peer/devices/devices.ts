@@ -1,5 +1,6 @@
-// The devices that are paired with this machine. Each is an access key of the cluster, plus a secret in this machine's catalog from
-// which its browser's credentials are derived. The listener for devices is open only while there is a device or a code.
+// The devices that are paired with this machine. Each is an access key of the cluster, plus a secret in this machine's
+// catalog from which its browser's credentials are derived. The listener for devices is open while there is a device or
+// a pairing code, and briefly afterwards.
 import type { Pairing, UiOptions } from '../../api/devices.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -38,7 +39,7 @@ export interface ListenerRequest {
   log: Log
   /** The previously used port, which is reused if the setting specifies port 0. */
   port: number | undefined
-  /** Whether another port may be taken if that one is in use. */
+  /** Whether another port may be taken if `port` is in use. */
   mayMove: boolean
 }
 
@@ -259,7 +260,7 @@ export function notPaired(): NodeError {
 
 /**
  * Throws REQUEST_INVALID for pairing options without `pair`: a caller that asks for restricted access must not get the
- * owner's unrestricted URL.
+ * sign-in URL with full access.
  */
 export function wantsPairing({ pair, name, folders, readOnly, validMs }: UiOptions): boolean {
   if (!pair && [name, folders, readOnly, validMs].some((value) => value !== undefined))

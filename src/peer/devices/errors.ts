@@ -1,4 +1,5 @@
-// Errors as a paired device sees them. Many messages name directories, machines or addresses, so only those of a few codes are passed on.
+// Errors as a paired device sees them. Many messages name directories, machines or addresses, so a message is passed on
+// only if its error code is listed here.
 import { CodedError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type AnyErrorCode, describeError } from '../home/errors.ts'

@@ -6,7 +6,7 @@ export const deviceLimits = {
   codeMs: 600_000,
   codeMaxMs: 86_400_000,
   codeBytes: 24,
-  /** Codes that are remembered, whether pending, used or expired. The oldest is dropped first. */
+  /** The most pairing codes that are remembered, whether pending, used or expired. The oldest is dropped first. */
   codesMax: 32,
   /** The listener stays open this long after a code has expired, so that a late scan gets an explanation. */
   afterExpiryMs: 600_000,

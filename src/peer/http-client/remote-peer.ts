@@ -31,7 +31,7 @@ interface Call extends LongOptions {
 export interface RemotePeer extends Peer {
   /**
    * True if the server at the address accepts the token; after a crash, another program may have taken the port. Throws
-   * TIMED_OUT if the peer's process exists but does not respond, since the peer is then only busy.
+   * TIMED_OUT if the peer's process exists but does not respond, since it may only be busy.
    */
   answers(options?: Abortable): Promise<boolean>
   /** The version of potluck that the peer runs. */

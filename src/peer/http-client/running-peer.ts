@@ -1,4 +1,5 @@
-// Finds the peer that another process runs on a home, and gives a client of its HTTP API. It creates nothing and takes no lock.
+// Finds the peer that another process runs on a home directory, and returns a client of its HTTP API. It creates
+// nothing and takes no lock.
 import { existsSync } from 'node:fs'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
@@ -9,7 +10,7 @@ import { type RemotePeer, remotePeer } from './remote-peer.ts'
 
 const startingPollMs = 100
 
-/** Undefined if no peer is running. Waits for a peer that is still starting. */
+/** Undefined if no peer is running. Waits up to `times.apiAnswerMs` for a peer that is still starting. */
 export async function runningPeerOf(home: Home, { signal }: Abortable): Promise<RemotePeer | undefined> {
   const untilMs = systemClock.monotonicMs() + times.apiAnswerMs
   for (;;) {

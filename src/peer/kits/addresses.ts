@@ -28,7 +28,8 @@ function reachOf(text: string): Reach | undefined {
 }
 
 /**
- * Whether an address is reachable from another network. IPv6 does not count: home routers block incoming connections.
+ * Whether an address is likely to be reachable from another network. IPv6 does not count: home routers block incoming
+ * connections.
  */
 export function worksFromAfar(address: string): boolean {
   return ['indirect', 'anywhere'].includes(reachOf(address) ?? '')

@@ -11,7 +11,7 @@ import type { Answer, Holding, Survey } from './survey.ts'
 export interface KitFolder {
   id: string
   name: string
-  /** One path segment, unique among the folders. */
+  /** The name of the directory to restore into. It is unique among the kit's folders. */
   directory: string
   records: RecoveredRecords
   /** See `KeyRing.rejected`. */

@@ -40,7 +40,10 @@ function isBehind({ id, records }: KitFolder, own: readonly Published[]): boolea
   return own.every((states) => states.get(id) && !records.states.some((known) => known.equals(states.get(id))))
 }
 
-/** What a restore would lack. `left`: what the surviving holders show; undefined if none has answered. Pure. */
+/**
+ * What a restore would lack. `left`: the contents according to the surviving holders alone; undefined if none has
+ * answered. Pure.
+ */
 export function problemsWithout(all: Contents, left: Contents | undefined, own: readonly Published[]): string[] {
   const ofFolders = ({ folders }: Contents): string[] =>
     folders.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []))

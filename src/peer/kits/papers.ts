@@ -1,5 +1,6 @@
 // Tracks what users may have printed: whether a recovery key was ever shown, and the addresses in each kit. Both are
-// records without any secret. Release 0.3.0 wrote no such records, so its keys and kits are assumed to be usable.
+// records without any secret. Release 0.3.0 wrote no such records, so keys and kits without a record are assumed to be
+// usable.
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'

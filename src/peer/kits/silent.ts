@@ -1,5 +1,5 @@
-// Formats the addresses in a recovery kit at which no holder answered.
-// They appear in the errors and the output of `kit check` and `kit restore`.
+// Formats the addresses in a recovery kit at which no holder answered. These addresses appear in the errors and the
+// output of `kit check` and `kit restore`.
 import type { KitHolder } from '../../api/kits.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
 

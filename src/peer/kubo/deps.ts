@@ -25,7 +25,7 @@ export interface RpcDeps extends OnlineDeps {
 
 /** The authenticated sender of a request. */
 export interface Caller {
-  /** Undefined for the API's own token. */
+  /** The ID of the caller's access key. Undefined if the caller used the API token. */
   keyId: string | undefined
   isReadOnly: boolean
 }

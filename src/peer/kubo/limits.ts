@@ -5,18 +5,18 @@ export const rpcLimits = {
   entriesMax: 500_000,
   /** Arguments, blocks or CAR files of one request. */
   argumentsMax: 10_000,
-  /** The path of an uploaded entry, and the target of a symbolic link. */
+  /** The length of an uploaded entry's path, or of a symbolic link's target. */
   pathBytesMax: 4_096,
   /** Blocks, pins or status lookups that one request processes concurrently. */
   atOnce: 16,
 } as const
 
 export const requestLimits = {
-  /** Requests on one machine. All are kept in memory. */
+  /** Pinning Service API requests that one machine stores. All are kept in memory. */
   requestsMax: 10_000,
   /** API requests for one CID: half of the pin requests that a pin may have, so that the user can still pin it. */
   perCidMax: 32,
-  /** The JSON of one request. */
+  /** The size of one request's JSON body. */
   bodyBytesMax: 16 * 1024,
   whyCharactersMax: 500,
   fetchesAtOnce: 4,

@@ -1,5 +1,6 @@
 // Fetches content from the origins of a Pinning Service API request: the peers that the client says have it. A private
-// cluster uses a separate, outbound-only host for this. Its Bitswap answers from an empty store, so it reveals nothing.
+// cluster uses a separate, outbound-only host for this. Its Bitswap answers from an empty store, so it serves none of
+// the cluster's content.
 import type { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { openMemoryStore } from '../../content/store/memory.ts'

@@ -19,7 +19,7 @@ export type RequestStatus = Verdict & { request: ServiceRequest }
 interface Entry {
   request: ServiceRequest
   readonly content: string
-  /** The monotonic time of the next attempt. Below, `pinned` caches that status for listings until `untilMs`. */
+  /** The monotonic time of the next attempt. The next field caches a 'pinned' verdict for listings. */
   dueMs: number
   pinned?: { verdict: Verdict; untilMs: number } | undefined
 }

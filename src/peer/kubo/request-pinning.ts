@@ -52,7 +52,7 @@ async function fetchRequested(
   })
 }
 
-/** Whether the cluster has the content already, so that nobody outside need be asked. */
+/** Whether the content is already a pin with a proven copy, so that the origins need not be asked. */
 async function isComplete(deps: RpcDeps, root: CID, signal: AbortSignal): Promise<boolean> {
   return ((await clusterPins(deps.pinning())?.status(root, { signal }))?.held ?? 0) > 0
 }

@@ -11,9 +11,9 @@ export interface RequestedPin {
 export interface ServiceRequest {
   /** Also the tag of the cluster pin request that is made for it. */
   readonly id: string
-  /** The access key that made it; absent for the API's token. */
+  /** The ID of the access key that made the request; absent for the API's token. */
   readonly keyId?: string | undefined
-  /** Unique on this machine, since clients page by it. */
+  /** The creation time. No two requests on this machine have the same, since clients use it as a page cursor. */
   readonly createdMs: number
   readonly pin: RequestedPin
   /** `kept`: the content is pinned. `removed`: hidden from the client, but the content is not yet released. */

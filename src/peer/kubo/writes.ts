@@ -146,7 +146,10 @@ export async function pinAt(context: RpcContext, path: string): Promise<{ cid: C
   }
 }
 
-/** Moves a pin to the trash. An access key never ends holders' custody, even on an admin. Throws STILL_NAMED. */
+/**
+ * Moves a pin to the trash. With an access key, the holders keep custody of the content, even if this machine is an
+ * admin. Throws STILL_NAMED.
+ */
 export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<unknown> {
   return deps.operations.run({ signal }, async (signal) => {
     await requireUnnamed(deps.needOnline().components, cid, { signal })

@@ -1,5 +1,5 @@
-// Opens, moves and closes the listener that serves links to the home network, as the setting `links.home` changes.
-// It accepts only clients with private IP addresses, because the machine may also be reachable from the internet.
+// Opens, moves and closes the listener that serves links to the local network, as the setting `links.home` changes. It
+// accepts only clients with private IP addresses, because the machine may also be reachable from the internet.
 import { isLocalIp } from '../../network/p2p/ip.ts'
 
 export interface Listening extends AsyncDisposable {
@@ -14,7 +14,7 @@ export class HomeListener implements AsyncDisposable {
   #listen: Listen | undefined
   #current: { setting: string; listening: Listening } | undefined
 
-  /** Undefined while it is off. */
+  /** The listener's URL; undefined while it is closed. */
   get address(): string | undefined {
     return this.#current?.listening.address
   }

@@ -1,6 +1,6 @@
 // Stores this machine's links, so that they survive a restart. The secret in a URL is stored in plain text: anyone who
 // can read this disk can read the linked content anyway, and users want to see a URL again. Passwords, which people
-// reuse elsewhere, are stored as scrypt hashes.
+// reuse elsewhere, are stored as salted scrypt hashes.
 import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'

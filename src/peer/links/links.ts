@@ -1,6 +1,7 @@
-// Links are URLs that show a file or folder to people without potluck. Each belongs to the machine that created it,
-// whose gateway serves it. That machine keeps the content until the link ends, independently of pins. A link to a name
-// or folder is resolved and fetched periodically, so that it stays current and works while other machines are offline.
+// Links are URLs that show a file or directory to people without potluck. Each belongs to the machine that created it,
+// whose gateway serves it. That machine keeps the content until the link ends, independently of pins. A link that
+// follows a name or folder is resolved and fetched periodically, so that it stays current and works while other
+// machines are offline.
 
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'

@@ -17,7 +17,7 @@ export interface Surroundings {
   gateway: string
   /** The base URL of links if the gateway is behind a reverse proxy; otherwise empty. */
   publicUrl: string
-  /** Where links are served to the home network, if they are. */
+  /** The URL of the `links.home` listener for the local network, if it is open. */
   home?: string | undefined
   /** IP addresses of this machine. */
   own: string[]
@@ -50,7 +50,10 @@ export function placesOf({ home, ...surroundings }: Surroundings): Place[] {
   return usual[0]!.for === 'machine' ? [...atHome, ...usual] : [...usual, ...atHome]
 }
 
-/** Ranks likely home addresses first. Routers assign 192.168 and 10; other ranges are mostly containers and VPNs. */
+/**
+ * Lower for addresses that are likelier to be in the local network. Routers assign 192.168 and 10; other ranges are
+ * mostly containers and VPNs.
+ */
 function unlikelinessOf(ip: string): number {
   return ip.startsWith('192.168.') ? 0 : ip.startsWith('10.') ? 1 : 2
 }

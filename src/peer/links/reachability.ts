@@ -122,7 +122,7 @@ export class LinkReachability {
       const given = answers.decode(await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask))
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
       const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
-      // A member in another network cannot reach a home address, whatever the firewall does.
+      // A member in another network cannot reach a local network address, whatever the firewall does.
       return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !(isOutside || relayed))
     } catch {
       return []

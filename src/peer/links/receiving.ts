@@ -32,7 +32,7 @@ export const inboxLimits = {
   filesMax: 10_000,
   /** Uploads to one link at a time; a browser sends one. */
   atATimeMax: 8,
-  /** The disk's free space is checked again after so many bytes. */
+  /** The disk's free space is checked again each time this many bytes have arrived. */
   checkedBytes: 4 * 1024 * 1024,
 } as const
 
@@ -199,7 +199,7 @@ function servedBy({ folderId }: Inbox, folder: OpenFolder | undefined): OpenFold
   return folder
 }
 
-/** Throws NAME_INVALID for a name that hides or disguises a file, or affects other files, as a journal does. */
+/** Throws NAME_INVALID for a name that hides or disguises a file, or affects other files, as a SQLite journal does. */
 export function requireHarmless(name: string): void {
   const folded = foldedName(name)
   const problems: [boolean, string][] = [

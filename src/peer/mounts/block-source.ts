@@ -1,6 +1,6 @@
 // Supplies the blocks of one mounted folder from the local store, or fetches them into the cache. A fetch fails after
-// some seconds without data, but waits longer if a holder was connected and may only have paused.
-// All files share one session, so that on a slow link a block that waits behind others does not count as stalled.
+// some seconds without data, but waits longer if a holder was connected and may only have paused. Fetches start in one
+// shared session, so that on a slow link a block that waits behind others does not count as stalled.
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'

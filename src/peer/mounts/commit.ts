@@ -32,7 +32,8 @@ export async function commitChanges(
       before: null,
     }
   })
-  // Delete the S3 marker of a removed directory too. A mount hides the marker, which would recreate the directory.
+  // Delete a removed directory's S3 marker (the object `dir/`) too. A mount does not show the marker, and leaving it
+  // would keep the directory in the folder.
   const ended = changes.filter(({ before, now }) => before !== null && now?.type !== 'folder')
   const markers = ended.map(({ path }) => `${path}/${markerName}`)
   for (const [path, { item }] of await state.nodes.shownAtAll(state.state.top, markers))

@@ -69,7 +69,10 @@ export class MountContent implements AsyncDisposable {
     return Buffer.from(target).toString()
   }
 
-  /** Garbage-collects local writes whose copies others have proven, and shrinks the cache if that frees too little. */
+  /**
+   * Runs a garbage collection, which deletes written content that was released once others had proven their copies.
+   * Shrinks the cache if that frees too little.
+   */
   makeRoom(signal: AbortSignal): Promise<void> {
     this.#makingRoom ??= this.#collect(signal).finally(() => {
       this.#makingRoom = undefined

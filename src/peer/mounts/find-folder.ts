@@ -1,5 +1,5 @@
-// Finds the folder of a mount by its ID. The ID follows a rename, a merge and a conversion to a private folder, and
-// never leads to another folder with the same name.
+// Finds the folder of a mount by its ID. The lookup still works after a rename, a merge or a conversion to a private
+// folder, and does not return an unrelated folder with the same name.
 
 import { type Clock, sleep } from '../../base/clock.ts'
 import { FoldersError } from '../../folders/errors.ts'

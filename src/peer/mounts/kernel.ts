@@ -9,7 +9,9 @@ import { programOutput } from '../../content/store/program-output.ts'
 import { NodeError } from '../home/errors.ts'
 import { mountTimes } from './limits.ts'
 
-/** All mounts, oldest first. `isPotluck` includes those of other peers. Throws if the table cannot be read. */
+/**
+ * All mounts, oldest first. `isPotluck` is true for the mounts of any potluck peer. Throws if the table cannot be read.
+ */
 export async function systemMounts(): Promise<{ path: string; isPotluck: boolean }[]> {
   if (platform.name === 'darwin') {
     const table = await programOutput('/sbin/mount', [])

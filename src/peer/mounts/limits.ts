@@ -10,7 +10,7 @@ export const mountTimes = {
   patientMs: 300_000,
   /** A stopping peer waits this long for changes to be shared. Its whole shutdown has five seconds. */
   stopMs: 2_000,
-  /** A process ends by itself when its socket closes. One that has not after this time is killed. */
+  /** A mount's process should exit when its socket closes. It is killed if it still runs after this time. */
   exitMs: 500,
   /** How long to wait for a folder that is being reopened or made private, or for an orphaned mount process to exit. */
   handOverMs: 5_000,

@@ -83,7 +83,10 @@ export class Mounts implements AsyncDisposable {
     )
   }
 
-  /** Throws MOUNT_REFUSED if there is a mount or unshared changes of one. Guards operations that would strand them. */
+  /**
+   * Throws MOUNT_REFUSED if `folder` (by default, any folder) has a mount, or a former mount with unshared changes.
+   * Call it before an operation after which those changes could not be shared.
+   */
   requireNone(folder?: OpenFolder): void {
     const info = this.all(folder).find(({ row }) => row.isWanted || row.staged !== 0)?.info
     if (!info) return

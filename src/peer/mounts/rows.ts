@@ -14,7 +14,10 @@ export interface MountRow {
   path: string
   isReadOnly: boolean
   isWanted: boolean
-  /** The number of paths with unshared changes. Null (unknown) from the start of a process until its clean exit. */
+  /**
+   * The number of paths with unshared changes. Null (unknown) from the start of the mount's process until its clean
+   * exit.
+   */
   staged: number | null
   /** The files that exist only in this mount, as its last process reported them. */
   local?: Pending['local']

@@ -17,6 +17,6 @@ export function beforeSleep(onSleep: () => void): () => void {
     isAnnounced = true
     onSleep()
   })
-  // After an announcement the lock is kept while the failed reads reach their programs.
+  // Once a suspend is announced, keep delaying it (for two seconds) while the failed reads reach their programs.
   return () => void (isAnnounced || child.kill())
 }

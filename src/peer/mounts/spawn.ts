@@ -1,4 +1,5 @@
-// Starts the process of a mount: from its own small bundle, unless the peer itself runs from the source.
+// Starts the process of a mount: from a small separate bundle, or from the TypeScript source if the peer runs from
+// source.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'

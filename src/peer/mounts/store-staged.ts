@@ -1,5 +1,5 @@
 // Stores a file that was written through a mount, with the same CID that scanning it in a directory would produce.
-// Unchanged chunks keep their blocks and are not fetched, so a small edit of a large file costs little.
+// Unchanged full chunks normally keep their blocks and are not fetched, so a small edit of a large file costs little.
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'

@@ -7,7 +7,7 @@ import { beforeSleep } from './sleep-guard.ts'
 
 export type SurroundingsDeps = Pick<OnlineDeps, 'store' | 'environment'> & { online: () => Online | undefined }
 
-/** The addresses of the connected members that keep copies, or have the folder's files. */
+/** The addresses of the connected members that offer storage space, or have the folder's files. */
 function holdersOf(online: Online | undefined, { others, isPrivate }: OpenFolder): string[] {
   if (!online) return []
   const { membership } = online.components.circles[isPrivate ? 'vault' : 'readable']

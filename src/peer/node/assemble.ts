@@ -34,7 +34,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   dht: Dht
   store: PinsDeps['store'] & { readonly aliases: Aliases }
   envelopes: Envelopes
-  /** Free bytes on the store's disk. */
+  /** The free bytes on the store's disks, less the reserve. */
   diskFreeBytes?: () => Promise<number>
   pendingWrites?: PendingWrites
   storedBytes?: () => number
@@ -90,7 +90,7 @@ export interface Components extends AsyncDisposable {
   /** Applies changed settings to the pins and the vault. */
   changePins: Pins['updateSettings']
   readonly circles: ClusterComponents['circles']
-  /** The records and pins of private folders; undefined while the ledger is empty. */
+  /** The records and pins of private folders; undefined until the vault has been opened. */
   vault(): Vault | undefined
   /** Like `vault`, but waits until the vault is open. The ledger must not be empty. */
   openVault(): Promise<Vault>

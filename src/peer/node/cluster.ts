@@ -93,7 +93,8 @@ export async function openMembership(
     member: (peer: PeerId) => members?.member(peer),
   }
   const sync = new LedgerSync({ ...ports, ledger, membership, calls: () => calls!, onOutdated })
-  // Register the ledger protocol before opening the members: others treat a proven peer without it as outdated.
+  // Register the ledger protocol before opening the members: others assume that an authenticated member without this
+  // protocol runs an older release.
   if (admission.proof())
     calls = scope.use(
       await deps.openCalls({ protocol: ledgerProtocol, answer: (bytes, from) => sync.answer(bytes, from) }),

@@ -1,4 +1,4 @@
-// The ports of a real peer: libp2p with the keys of its home, and this machine's file system.
+// The ports of a real peer: libp2p with the keys in its home directory, and this machine's file system.
 
 import { systemClock } from '../../base/clock.ts'
 import { platform } from '../../base/platform.ts'

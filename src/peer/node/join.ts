@@ -1,5 +1,5 @@
 // Computes the changes that joining or leaving a cluster makes to a home directory; the caller applies them. The only
-// side effects here are redeeming a ticket, and creating the identity that a new peer needs for that.
+// side effects here are redeeming a ticket, and creating this peer's identity if it has none.
 
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
@@ -52,7 +52,10 @@ interface Joining {
   keptRole?: Role | undefined
 }
 
-/** A join without a running peer writes this row. It stays until a member reports whether this peer was forgotten. */
+/**
+ * A join without a running peer writes this row if the invite contains the secret and other members are known. It stays
+ * until a member reports whether this peer was forgotten.
+ */
 export const rejoinTable = 'rejoin'
 export const rejoinRow = 'due'
 

@@ -112,7 +112,7 @@ export class KnownHubs implements Disposable {
       .filter((hub) => this.#list.isWanted(hub, this.#bootstrap) && !this.#deps.members.isForgotten(hub.peer))
   }
 
-  /** An address of each hub that is not connected, except members that sleep or have left. */
+  /** An address of each hub that is not connected, except members that are often off or have left. */
   unconnected(): string[] {
     const connected = new Set(this.#deps.host.network.connected().map(({ peer }) => peer))
     const isExcused = ({ presence, state }: Partial<Member> = {}): boolean =>

@@ -178,7 +178,7 @@ async function handOff(
 }
 
 // True if another member can take over. If none can, returns false when there is nothing to hand off, and otherwise
-// throws NO_HEIR: a leaving member no longer owns any keys, so its data would become unreachable.
+// throws NO_HEIR: a leaving member no longer owns any records, so its data would become unreachable.
 function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[]): boolean {
   const heirs = others.filter(({ state, capacity }) => state === 'joined' && capacity > 0)
   // Records of machine names do not count: a name is useless once its machine is gone.
@@ -238,8 +238,8 @@ export async function rotateSecret(
   return { ...rotated, ...affectedBy(components, excluded) }
 }
 
-// Refuses a second rotation while an earlier secret is still valid and two or more members run the potluck of December
-// 2026. Those members would reject each other until the earlier secret expires.
+// Refuses a second rotation while an earlier secret is still valid and two or more members run the first release of
+// potluck (December 2026). Those members would reject each other until the earlier secret expires.
 function requireNewer(older: PeerId[], previous: readonly { untilMs: number }[], nowMs: number): void {
   const endMs = Math.max(...previous.map(({ untilMs }) => untilMs))
   if (older.length < 2 || endMs <= nowMs) return

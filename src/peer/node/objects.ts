@@ -1,5 +1,5 @@
-// Wires the commits and indexes of folders that are used as buckets. Every member stages commits for the others, which
-// means that it keeps a temporary copy of their new content, whether or not it serves S3 itself.
+// Wires the commits and indexes of folders that are used as buckets. Any member may be asked to stage commits for the
+// others, which means that it keeps a temporary copy of their new content, whether or not it serves S3 itself.
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -73,7 +73,10 @@ export async function openObjects(
   return { objects, calls, loops: runWorkers(scope, deps, [staging, ...objects.workers]) }
 }
 
-/** The record keys of the commit registers of all folders, including private ones that this machine cannot read. */
+/**
+ * The record keys of the commit registers (the records that name a bucket's latest commit) of all folders, including
+ * private folders that this machine cannot read.
+ */
 export async function registerKeys(
   { components, folders }: { components: Components; folders?: AllFolders | undefined },
   options: Abortable,

@@ -20,7 +20,7 @@ export interface Observer {
 /** What `alerts.url` receives as JSON. It names no file, and no private folder. */
 export interface Alert {
   event: 'begin' | 'end' | 'test'
-  /** The same for the beginning and the end of one occurrence. */
+  /** Identifies one occurrence of a problem. Its `begin` and `end` alerts have the same ID. */
   id: string
   kind: ProblemKind | 'test'
   title: string

@@ -1,6 +1,6 @@
 // Owns the online part of a peer and its settings. Joining, leaving and replacing the secret run one at a time, and a
 // join or leave reopens the online part. If a join fails to reopen it, the change is rolled back. If the peer still
-// cannot go online, it retries until it can, so that a running peer never stays offline.
+// cannot go online, it keeps retrying in the background.
 
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
 import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'

@@ -77,7 +77,7 @@ export interface OnlineDeps extends ActivityDeps {
   flags?: Partial<Config>
 }
 
-/** Everything that a peer needs from the operating system, except its home and its store. */
+/** Everything that a peer needs from the operating system, except its home directory and its store. */
 export interface Environment {
   /** Starts a host, and calls `assembleOnline` with it. */
   openOnline(deps: OnlineDeps, config: Config): Promise<Online>
@@ -86,7 +86,7 @@ export interface Environment {
   checkService?(): Promise<CheckResult | undefined>
   /** Without these events the store's disks are polled, even while nothing changes. */
   diskEvents?: DiskEvents | undefined
-  /** Runs the work again with the home's reserved space if the disk is too full for it. */
+  /** Runs `work`. If the disk is full, frees the space reserved in the home directory and runs it again. */
   withReserve<T>(work: () => Promise<T>): Promise<T>
   makeReserve(): Promise<void>
   /** Resolves symbolic links. Throws if nothing is at the path. */
@@ -137,7 +137,7 @@ export interface Online extends AsyncDisposable {
   readonly problemCalls: Calls
   /** The hubs that this peer queries for providers. */
   readonly hubs: HubIndex
-  /** The hubs that it stays connected to. */
+  /** The hubs that this peer stays connected to. */
   readonly knownHubs: KnownHubs
   /** Applies the settings that need no restart. */
   change(config: Config): Promise<void>

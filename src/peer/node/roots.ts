@@ -55,8 +55,8 @@ export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 
 }
 
 /**
- * Announces roots that were pinned while no peer was running, or just before a crash. Nearly all are already announced,
- * and there may be a million, so this runs once, in the background.
+ * Announces roots that were pinned while no peer was running, or just before a crash. It checks all pins. Nearly all of
+ * them are already announced, and there may be a million, so this runs once, in the background.
  */
 export function announceKept(pins: Pick<GcRoots, 'list'>, announcer: Pick<Announcer, 'announce'>): Worker {
   return {

@@ -1,5 +1,5 @@
-// Marks the store as active when it is written to, or when something happens to its disks. Watching an idle store lets
-// its disks sleep: the operating system reports changes in its directories, and answers path lookups from memory.
+// Marks the store as active when it is written to, or when something happens to its disks. The watch does not wake
+// sleeping disks: the operating system reports changes in its directories, and answers path lookups from memory.
 
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'

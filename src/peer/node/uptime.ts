@@ -1,5 +1,5 @@
-// Tracks how much of the last two weeks this peer was running and awake, in order to suggest a `presence` setting. It
-// takes a sample every hour, until the user has set `presence`.
+// Estimates how much of the last two weeks this peer was running and awake, in order to suggest a `presence` setting.
+// It takes a sample every hour, until the user has set `presence`.
 import type { Clock } from '../../base/clock.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'

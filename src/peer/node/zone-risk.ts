@@ -1,5 +1,5 @@
 // The protocol for asking a member whether the loss of a zone would lose any data. The member scans its disks first.
-// The answer is yes or no, so it reveals nothing about private folders.
+// The answer is yes or no, so it reveals no names of private folders or their files.
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
 import { limits } from '../../core/limits.ts'
@@ -11,7 +11,7 @@ import { NodeError } from '../home/errors.ts'
 
 export const zoneRiskProtocol = '/potluck/zone-risk/1'
 
-/** False only if everything was proven to be in another zone too. */
+/** Whether losing the zone might lose data. False only if everything was proven to be in another zone too. */
 export type IsExposed = (zone: string, options: Abortable) => Promise<boolean>
 
 const refuse = (what: string): NodeError => new NodeError('REQUEST_INVALID', `a member sent ${what}`)

@@ -1,5 +1,5 @@
-// `add`: stores content, pins it, and waits for the copies that were asked for.
-// With `offload`, content larger than a group is sent to other members while it is read, instead of being stored first.
+// `add`: stores content, pins it, and waits for the copies that were asked for. With `offload` and enough members
+// online, content larger than a group is sent to other members while it is read, instead of being stored first.
 
 import { basename } from 'node:path'
 import type { CID } from 'multiformats/cid'

@@ -1,6 +1,6 @@
-// Commits this machine's pending changes, from mounts and directories, to their folders, and returns those that it
-// could not include. Every operation that reports data as kept runs this first: snapshots, `wait`, `risk`, `kit check`
-// and `leave`. They differ only in how they treat the remaining changes.
+// Adds this machine's pending changes, from mounts and directories, to their folders, and returns the changes that it
+// could not add. Snapshots, `wait`, `risk`, `kit check` and `leave` run this before they report data as kept. Each
+// decides what to do about the remaining changes.
 
 import type { FindingInfo } from '../../api/findings.ts'
 import type { MountInfo } from '../../api/mounts.ts'

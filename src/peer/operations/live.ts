@@ -40,7 +40,7 @@ export interface LiveDeps {
 export class Live {
   readonly #deps: LiveDeps
   readonly #pollers: TopicPollers
-  /** A random ID of this process, because versions from an earlier run are not comparable. */
+  /** A random ID of this run. It is part of each event ID, because the change counter restarts with the peer. */
   readonly #run: string
   readonly #known = new Map<Topic, Known>()
   #version = 0

@@ -483,7 +483,7 @@ export class LocalPeer implements Peer {
   async #end(why: Error): Promise<Error> {
     this.#deps.log.warn(why.message)
     await this.#operations.stop(why)
-    // The wait also gives clients with pending requests time to receive the error.
+    // While the peer closes, for at most `stopMs`, clients with pending requests can receive the error.
     await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
     return why
   }

@@ -1,5 +1,5 @@
-// Describes the changes that barrier.ts could not commit to their folders, each with its paths and the reason. Files
-// that users do not expect to be shared, such as ignored files and sockets, are not reported.
+// Describes the changes that barrier.ts could not commit to their folders, with the reason and, where known, the paths.
+// Files that users do not expect to be shared, such as ignored files and sockets, are not reported.
 import type { FindingInfo } from '../../api/findings.ts'
 import { counted } from '../../core/units.ts'
 import { type Finding, levelOf } from '../health/findings/causes.ts'

@@ -75,7 +75,7 @@ export async function openPeer({
   }
   const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
-  // On a full disk the home must still open, so that 'potluck gc' can run.
+  // On a full disk the peer must still open, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
   const environment = {
     ...realEnvironment(home, systemRandom),
@@ -98,7 +98,7 @@ export async function openPeer({
   return peer
 }
 
-/** For `setup`: the running peer of a home, or else one in this process. */
+/** For `setup`: the running peer of a home directory, or else a new peer in this process. */
 export async function reachHome(home: Home, options: Pick<OpenOptions, 'online' | 'flags' | 'signal'>): Promise<Peer> {
   return (await runningPeerOf(home, options)) ?? (await openPeer({ home, doing: 'setup', ...options }))
 }

@@ -25,8 +25,8 @@ export interface ReadingDeps {
 }
 
 /**
- * Operations that use each block as it arrives, so that fetched blocks need only be cached. All other operations need
- * the blocks to stay in the store until they end.
+ * Operations that use each block as it arrives, so that fetched blocks need only be cached. For other operations, the
+ * lease keeps stored blocks until the operation ends.
  */
 const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 

@@ -59,7 +59,10 @@ export async function resolveRef(
   )
 }
 
-/** Converts a REF to a value for `self`'s IPNS record. An IPNS name is kept, to track updates; others are resolved. */
+/**
+ * Converts a REF to a value for `self`'s IPNS record. An IPNS name stays a name, so that the record follows its
+ * updates. Any other REF is resolved to a CID path.
+ */
 export async function publishable(
   ref: string,
   namers: NameResolvers,

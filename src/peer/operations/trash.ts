@@ -60,7 +60,10 @@ export function peerTrash({
   }
 }
 
-/** Finds a removed folder; the latest if several had the name. Throws FOLDER_EXISTS if only some were private. */
+/**
+ * Finds a removed folder; the latest if several had the name. Throws FOLDER_EXISTS if both a private and a plain folder
+ * had it.
+ */
 function folderMeant(all: readonly Ended[], ref: string): Ended | undefined {
   const named = all.filter(({ name }) => name === ref.normalize('NFC'))
   const namesakes = named.map(({ ids }) => ({ id: ids[0]! }))

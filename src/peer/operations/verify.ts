@@ -1,5 +1,5 @@
-// `potluck verify`: reads every block of the store, and has the damaged ones fetched again.
-// A run that finds no damage clears the reported problem about corrupted blocks.
+// `potluck verify`: reads every block of the store, and starts a repair if it finds damage and the peer is online. A
+// run that finds no damage clears the reported problem about corrupted blocks.
 import type { LongOptions } from '../../api/operation.ts'
 import type { Verified } from '../../api/pins.ts'
 import type { OwnFacts } from './status.ts'

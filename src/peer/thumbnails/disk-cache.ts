@@ -31,12 +31,12 @@ export class DiskCache {
     return bytes
   }
 
-  /** Never fails. */
+  /** Caches a thumbnail, unless the disk is nearly full. Errors are ignored. */
   put(cid: CID, size: ThumbnailSize, bytes: Uint8Array): Promise<void> {
     return this.#writes.run(async () => {
       const [name, temporary] = [nameOf(cid, size), join(this.#directory, 'new')]
       try {
-        // Not recursive: a home that was removed must not come back.
+        // Not recursive: a home directory that was removed must not come back.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
         if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
         this.#sizes ??= await this.#load()

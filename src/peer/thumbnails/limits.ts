@@ -4,7 +4,7 @@ import { reserves } from '../../core/reserves.ts'
 const MiB = 2 ** 20
 
 export const thumbnailLimits = {
-  /** A larger picture gets no thumbnail. It is held in memory while it is decoded. */
+  /** The largest file that gets a thumbnail. The whole file is held in memory while it is decoded. */
   inputBytesMax: 64 * MiB,
   /** Phone cameras reach 200 megapixels. */
   pixelsMax: 210_000_000,
@@ -16,7 +16,7 @@ export const thumbnailLimits = {
   readMs: 60_000,
   /** The decoder process ends after this long without work. */
   idleMs: 30_000,
-  /** Pictures that are read or decoded at a time. Only one is decoded, so the others hide the latency of the network. */
+  /** Pictures that are read or decoded at a time. One is decoded while the others are fetched. */
   runningMax: 3,
   /** The most pictures in the queue: twice the 128 concurrent requests that the gateway accepts. */
   waitingMax: 256,
@@ -27,7 +27,7 @@ export const thumbnailLimits = {
   /** The cache on disk: the small thumbnails of about 30,000 photos. */
   diskBytesMax: 512 * MiB,
   diskFreeBytesMin: reserves.thumbnailBytes,
-  /** Thumbnails of private folders, which are kept in memory only. */
+  /** The size of the cache for thumbnails of private folders, which are kept in memory only. */
   privateBytesMax: 32 * MiB,
   /** How often thumbnails of revoked private folders are dropped from memory. Lookups refuse them immediately. */
   privateSweepMs: 60_000,

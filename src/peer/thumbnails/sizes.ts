@@ -1,7 +1,10 @@
 // The two sizes of thumbnails: small for grids and lists, and large for viewing on a screen.
 import { NodeError } from '../home/errors.ts'
 
-/** Each quality is tried in turn until the result fits `bytes`, if any does. A screen shows about 40 small ones. */
+/**
+ * The WebP qualities are tried in turn until the result fits into `bytes`; failing that, the last is used. The budget
+ * for small thumbnails is low because a screen shows about 40.
+ */
 export const thumbnailShapes = {
   small: { pixels: 320, fit: 'cover', bytes: 20_000, qualities: [72, 55, 40, 25, 10] },
   large: { pixels: 1920, fit: 'inside', bytes: 600_000, qualities: [78, 50] },

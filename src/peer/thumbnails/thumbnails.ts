@@ -24,13 +24,13 @@ export interface ThumbnailsDeps {
   clock: Clock
   home: { at(name: string): string }
   reading: Pick<Reading, 'run' | 'isHere'>
-  /** Default: a directory in the home. */
+  /** The cache for thumbnails of plain content. Default: `thumbnails` in the home directory. */
   thumbnailCache?: Pick<DiskCache, keyof DiskCache>
 }
 
 export interface Picture {
   cid: CID
-  /** The private folder that it is in. */
+  /** The private folder that contains the picture, if any. */
   space?: Space | undefined
 }
 

@@ -1,12 +1,18 @@
-// The limits and times of tickets, each with its reason.
-// Those of the connection over which a ticket is redeemed are in src/network/p2p/door.
+// The limits and times of tickets, each with its reason. The limits of the connection over which a ticket is redeemed
+// are in src/network/p2p/door.
 
 export const ticketLimits = {
   /** The most tickets that an issuer stores. An `invite` without options adds one that lasts until `rotate`. */
   storedMax: 4_096,
-  /** How long a ticket is remembered after it has ended, so that a late attempt can be refused with the reason. */
+  /**
+   * How long a ticket that no longer works is remembered, counted from its expiry or else its creation, so that a late
+   * attempt can be refused with the reason.
+   */
   rememberMs: 30 * 86_400_000,
-  /** Default lifetime of a ticket that grants folders: enough to set up a laptop, while one in an old email is void. */
+  /**
+   * Default lifetime of a ticket that grants folders: long enough to set up a laptop, and short enough that a ticket
+   * found in an old email has expired.
+   */
   grantingMs: 2 * 86_400_000,
   /** A request contains only a token, a PeerId and a signature. */
   requestBytesMax: 512,

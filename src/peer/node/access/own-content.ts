@@ -12,7 +12,7 @@ import { NodeError } from '../../home/errors.ts'
 import { clusterTables } from '../../home/tables.ts'
 import { countSoleReads } from './role-checks.ts'
 
-/** A storage machine can neither read nor replicate plain content. Throws IN_CLUSTER if this home has any. */
+/** A storage machine can neither read nor replicate plain content. Throws IN_CLUSTER if this peer has any. */
 export function requireNoReadableContent(store: Pick<Store, 'table' | 'pins'>): void {
   const records = store.table(clusterTables.records)
   const hasRecords = (kind: string): boolean =>

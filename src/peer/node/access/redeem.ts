@@ -1,5 +1,5 @@
 // The joining machine's side of a ticket: reaches the issuer and gets the key for its role and the ledger. It changes
-// nothing in the home.
+// nothing in the home directory.
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'

@@ -1,5 +1,5 @@
-// Refuses a change of role, or leaving, that would leave the cluster without an admin or without its only copy of
-// something.
+// Refuses to change a machine's role, let it leave or forget it, where that would remove the last admin, a private
+// folder's only reader, or the only copy of some content or records.
 import type { Abortable } from '../../../base/abort.ts'
 import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
@@ -52,7 +52,10 @@ function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
   throw refused(`${peer} is the last admin; make another machine an admin first with 'potluck role MACHINE admin'`)
 }
 
-/** Counts the private folders that only `peer` reads. Removed ones are skipped only if this machine has their keys. */
+/**
+ * Counts the private folders that only `peer` reads. Removed folders count too, unless this machine has their keys and
+ * so can see the removal.
+ */
 export async function countSoleReads(
   { ledger, folders }: Pick<Cluster, 'ledger' | 'folders'>,
   peer: PeerId,

@@ -19,7 +19,7 @@ export const redeemRequests = message(
 
 const answer = maps('answer', 'kind', {
   admitted: {
-    /** The signed rotation that brought the current key, in the form for the machine's role. */
+    /** The signed message that introduced the current cluster secret. Storage machines get a reduced variant. */
     rotation: bytes('rotation', ticketLimits.answerBytesMax),
     statements: list('ledger', bytes('statement', ledgerLimits.statementBytesMax), ledgerLimits.statementsMax),
   },

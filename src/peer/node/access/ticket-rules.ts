@@ -5,7 +5,7 @@ import type { Standing } from '../../../network/rights/statement.ts'
 
 export interface IssuedTicket {
   role: Role
-  /** The admin chose the role. Undefined in tickets of 0.3.0 and earlier. */
+  /** True if the admin gave `role` explicitly. Undefined in tickets of 0.3.0 and earlier. */
   namesRole?: boolean | undefined
   /** This time and `expiresMs` are by the issuer's wall clock. */
   issuedMs: number
@@ -25,7 +25,7 @@ export type Refusal = (typeof refusals)[number]
 
 export interface IssuerState {
   nowMs: number
-  /** Tickets of earlier generations have ended. */
+  /** The oldest generation of the cluster secret whose tickets are still valid. */
   ticketsSince: number
 }
 

@@ -50,7 +50,7 @@ export class TicketStore {
     ])
   }
 
-  /** Deletes old tickets that have ended, and recent ones too if there is no room. */
+  /** Deletes used, expired and revoked tickets after `rememberMs`, or at once if `storedMax` tickets are stored. */
   async prune(issuer: IssuerState): Promise<void> {
     const all = [...this.#table.range(allRows)]
     const keepMs = all.length < ticketLimits.storedMax ? ticketLimits.rememberMs : Number.NEGATIVE_INFINITY

@@ -1,4 +1,5 @@
-// Lets every folder operation accept a folder as people type it: by name, as a shell completes it, or by its directory.
+// Validates the arguments of folder operations, and lets users identify a folder by its name, by a shell completion
+// such as `./photos/`, or by the full path of its directory.
 import { existsSync } from 'node:fs'
 import { isAbsolute, join, resolve, sep } from 'node:path'
 import { folderOperations } from '../../../api/folders.ts'

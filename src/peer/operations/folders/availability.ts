@@ -37,8 +37,8 @@ export class Availability {
 }
 
 /**
- * Whether all blocks of a file are available, checked without fetching its leaves. A machine that keeps the whole
- * folder counts only its own blocks, so that an upload repairs its copy.
+ * Whether all blocks of a file are available, checked without fetching its leaves from other machines. A machine that
+ * keeps the whole folder counts only its own blocks, so that an upload repairs its copy.
  */
 async function isReadable({ state, store, replication }: OpenFolder, root: CID, signal: AbortSignal): Promise<boolean> {
   const { set } = replication

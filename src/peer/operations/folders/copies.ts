@@ -19,8 +19,8 @@ export async function requireReachable(folder: OpenFolder, count: number, option
 }
 
 /**
- * Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE if no more will be
- * made.
+ * Resolves with the number of proven copies once it is at least `count`. Throws COPIES_UNAVAILABLE once no copying has
+ * been in progress for `folderLimits.copiesStalledMs`.
  */
 export async function waitForCopies(
   { clock, folders }: { clock: Clock; folders: AllFolders },

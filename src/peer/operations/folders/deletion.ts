@@ -71,7 +71,9 @@ export async function planUndelete(
   return { puts, remaining: absent.filter((one) => !isChosen(one) && hasFile(one.versions)).length }
 }
 
-/** The last deletion of `path` and of each path below it. Those below it are skipped if already restored. */
+/**
+ * The last deletion of `path` and of each path below it. A path below it is skipped if its content has been restored.
+ */
 async function deletedAt(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Deleted[]> {
   let first: Row | undefined
   for (const [level, name] of path.entries()) first = await nodes.row((level === 0 ? top : first?.below)?.names, name)

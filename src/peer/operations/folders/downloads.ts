@@ -31,8 +31,8 @@ export async function checkDownloads(
 }
 
 /**
- * Asks before a download. If nobody can be asked, as in a script, the result has a warning instead. Throws
- * DOWNLOAD_NEEDED.
+ * Runs `attempt`, and asks the user first if it would download files from a cloud. If nobody can be asked, as in a
+ * script, it proceeds with a warning. Throws DOWNLOAD_NEEDED if the user declines.
  */
 export async function withDownloadConsent<T>(
   attempt: (download?: boolean) => Promise<T>,

@@ -1,5 +1,5 @@
-// Updates this machine's access keys and links when a folder is renamed because an unrelated folder has its name. They
-// refer to folders by name, and would otherwise give access to the other folder.
+// Updates this machine's access keys and links when a folder is renamed because an unrelated folder has its name. Keys
+// and links refer to folders by name, and would otherwise give access to the other folder.
 
 import type { Records } from '../../../content/records/records.ts'
 import type { Store } from '../../../content/store/open.ts'

@@ -42,7 +42,8 @@ async function hiddenFolders(
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
-    // Skip a folder without writers: it stays in the ledger even after a kit has restored it as a new folder.
+    // Skip a folder that no other machine can write to: it stays in the ledger even after a kit has restored it as a
+    // new folder.
     if (name === undefined && writers.length === 0) continue
     converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
     const known = keys.nameOf(id) ?? converted?.get(id)
@@ -59,8 +60,8 @@ async function hiddenFolders(
 
 /**
  * Checks whether a hidden folder may have this name. If so, an empty directory was probably meant to receive it, and is
- * refused with CONFIRMATION_NEEDED. Anything else only gets a warning, because programs must still be able to create
- * folders in a cluster that has private ones.
+ * refused with CONFIRMATION_NEEDED. A directory with files, or a folder without a directory, only gets a warning,
+ * because programs must still be able to create folders in a cluster that has private ones.
  */
 export async function checkNewName(
   { needOnline, clock }: AccessDeps,

@@ -11,7 +11,7 @@ import { fileLimits } from './limits.ts'
 
 interface Counting extends Abortable {
   clock: Clock
-  /** The top of an earlier state of the folder. If set, only files that differ from it are counted. */
+  /** The top directory of an earlier state of the folder. If set, only files that differ from it are counted. */
   since?: Directory | undefined
   /** The paths whose content no holder could give. */
   lost?: ReadonlySet<string>

@@ -7,10 +7,11 @@ export const fileLimits = {
   diskDepthMax: 2_048,
   /** Default number of entries in a page of `browse`, which makes about 85 kB of JSON. */
   browsedByDefault: 500,
-  /** Entries of directory listings kept in memory, about 300 bytes each. */
+  /** The most entries of directory listings that are cached in memory, about 300 bytes each. */
   entriesCached: 100_000,
   /**
-   * An upload is made durable after this many bytes. A crash, or a connection that goes silent, loses less than that.
+   * An upload is made durable each time this many bytes have arrived. A crash, or a connection that goes silent, loses
+   * less than that.
    */
   partBytes: 8 * 1024 ** 2,
   /** The largest upload. It is limited because every request of an upload reads the whole list of its parts. */

@@ -1,5 +1,5 @@
-// Caches the listings of a folder's directories, and updates them from the differences between states. Paging through
-// a large directory, or uploading into it, therefore reads it only once.
+// Caches the listings of a folder's directories, and updates them from the differences between states. Paging through a
+// large directory, or uploading into it, therefore usually reads it only once.
 
 import type { FolderEntry } from '../../../api/folder-files.ts'
 import { Lru } from '../../../base/lru.ts'

@@ -25,7 +25,7 @@ export function folderMerge({ operations, needFolders }: FolderFilesDeps): PeerF
         for (const { options } of both)
           await folders.plain.setRetention(options.name, { keepMs: Math.max(...periods) }, { signal })
       await folders.plain.names.merge(from.name, to.name, { signal })
-      // Merge the source's state here, because no machine may have that folder open to do it.
+      // Merge the source's state here, in case no machine has the source folder open.
       const root = source.folder.state.cid
       if (root) await folders.plain.write(to.name, signal, (folder) => folder.state.join(root, { signal }))
       const closed = from.path !== undefined && to.path !== undefined && { closed: from.path }

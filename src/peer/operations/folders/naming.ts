@@ -54,7 +54,7 @@ export interface Arrival {
   cid: string
   /** Skip the upload if the directory has the same content under any name. */
   anyName?: boolean | undefined
-  /** Another file of this name is replaced. A directory never is. */
+  /** Replace an existing file of this name. A directory is never replaced. */
   replace?: boolean | undefined
 }
 
@@ -78,7 +78,7 @@ export function namesWith(contents: Occupants, cid: string): string[] {
   return names
 }
 
-/** The first free one of `image (2).jpg`, `image (3).jpg` and so on. */
+/** The first unused name among `image (2).jpg`, `image (3).jpg` and so on. */
 export function numberedName(name: string, contents: Contents): string {
   for (let number = 2; ; number++) {
     const numbered = nameBeside(name, String(number))
@@ -86,7 +86,7 @@ export function numberedName(name: string, contents: Contents): string {
   }
 }
 
-/** True for the name in any spelling, with or without a number. */
+/** Whether `candidate` is `name` or a numbered variant such as `image (2).jpg`, ignoring case and Unicode form. */
 function isFormOf(candidate: string, name: string): boolean {
   const folded = foldedName(candidate)
   if (folded === foldedName(name)) return true

@@ -27,7 +27,7 @@ export interface FolderReadsDeps {
 
 /** The current or an earlier entry at a path. */
 export interface Located {
-  /** The last name of the path, or the folder's. */
+  /** The path's last segment, or the folder's name if the path is empty. */
   name: string
   item: Item
   /** The contents of a directory. */

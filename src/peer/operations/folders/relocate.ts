@@ -1,6 +1,6 @@
 // `folder set --path`: decides whether a folder's files have to be moved or are at the new path already. A move to
 // another file system is a copy. The folder keeps using the old directory until the copy is complete, so an
-// interruption is harmless.
+// interruption loses no files.
 import { basename, dirname, isAbsolute, join, sep } from 'node:path'
 import type { Relocated } from '../../../api/folder-held.ts'
 import type { LongOptions } from '../../../api/operation.ts'

@@ -14,7 +14,7 @@ const budgetLeastBytes = 1_000_000
 
 type Space = Pick<FolderInfo, 'historyMax' | 'history' | 'shortage'>
 
-/** The history is measured only on request, or if it may be the cause of a shortage. */
+/** Measures the folder's earlier versions only with `measures`, or if the folder is short of disk space. */
 export async function spaceOf(folder: OpenFolder, options: Abortable & { measures?: boolean }): Promise<Space> {
   const { historyMaxBytes } = folder.retention
   const budget = historyMaxBytes === undefined ? {} : { historyMax: historyMaxBytes }

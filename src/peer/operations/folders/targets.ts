@@ -1,5 +1,6 @@
 // Resolves the directories to which one change adds entries. A path also matches an existing directory that differs
-// only in case or Unicode form, so that a change never creates two entries that would collide on some file systems.
+// only in case or Unicode form, so that a change does not create two directories whose names would collide on some file
+// systems.
 import { FilesError } from '../../../content/files/errors.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { ListingCache } from './listings.ts'

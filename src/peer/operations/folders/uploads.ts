@@ -171,8 +171,8 @@ class UploadBatch implements AsyncDisposable {
   }
 
   /**
-   * Handles a file that the folder already lists. If it was uploaded anyway, the existing file was unreadable, so the
-   * upload may be its only copy and is kept. Throws UPLOAD_UNKNOWN and MISMATCH.
+   * Handles a file that the folder already lists. If it was uploaded anyway, the existing file may be unreadable and
+   * the upload its only copy, so the upload is kept. Throws UPLOAD_UNKNOWN and MISMATCH.
    */
   async #skip(claim: Claim): Promise<void> {
     const joined = await this.#deps.parts.join(this.#folder, claim, this.#deps.signal)

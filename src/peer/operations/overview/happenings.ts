@@ -1,5 +1,5 @@
-// Builds the entries of the activity list from folder changes, pins and machine events. Consecutive changes by one
-// machine, such as a hundred added files, become a single entry. These are pure functions.
+// Builds the entries of the activity list from folder changes, pins and machine events. Changes by one machine in quick
+// succession, such as a hundred added files, become a single entry. These are pure functions.
 import type { Happening } from '../../../api/overview.ts'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { PeerId } from '../../../core/peer.ts'

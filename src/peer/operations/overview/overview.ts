@@ -143,7 +143,7 @@ export class Overview implements PeerOverview, Worker {
     return whileActive(operationTimes.overviewPollMs)
   }
 
-  /** True if the home has content or other members, or has a setup that the first-run guide does not cover. */
+  /** True if this peer has content or other members, or has a setup that the first-run guide does not cover. */
   #isInUse(): boolean {
     const { config, store, online } = this.#deps
     const { components, folders } = online() ?? {}

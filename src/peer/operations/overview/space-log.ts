@@ -1,4 +1,4 @@
-// The history of this peer's disk usage: one sample for each hour of the last week and each day of the last year.
+// The history of this peer's disk usage: up to one sample for each hour of the last week and each day of the last year.
 
 import type { Table } from '../../../core/ports.ts'
 import { count, list, message, row, type TypeOf } from '../../../core/shapes.ts'

@@ -90,7 +90,8 @@ export async function applyAnswers(
 
 /**
  * Whether to use the invite. A member joins again only if the invite grants more folders or the cluster does not accept
- * this machine, and never with an outdated secret. `try`: no member answers, but they may be asleep. Throws IN_CLUSTER.
+ * this machine, and never with an outdated secret. `try` means that no member answers: the caller attempts the join,
+ * and tolerates a failure to connect. Throws IN_CLUSTER.
  */
 async function mustJoin(
   peer: Peer,

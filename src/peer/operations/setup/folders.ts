@@ -78,7 +78,8 @@ async function shareNew(
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  // An encrypted folder name matches by length only. Such a weak match does not stop a script from sharing files.
+  // If a hidden folder's name is encrypted, only its length was compared. That weak match does not stop a script from
+  // sharing a directory that has files.
   const mustAsk = questions !== undefined || hidden.some((one) => one.name) || (await isEmpty(path))
   const yes = (hidden.length > 0 && mustAsk) || undefined
   if (yes && !((await stat(path).catch(() => false)) && (await questions?.sharesAnyway(name, hidden))))

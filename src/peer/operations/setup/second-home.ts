@@ -15,7 +15,10 @@ import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
 
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
-/** Finds or creates the second home next to `first`, the home of `peer`. Undefined if `first` should use the invite. */
+/**
+ * Finds or creates a second home directory next to `first`, which is that of `peer`. Undefined if `first` should use
+ * the invite.
+ */
 export async function secondHome(
   peer: Peer,
   first: Home,
@@ -58,7 +61,7 @@ async function isFor(line: string, home: Home, { bootstrap }: Config, open: () =
 
 /**
  * Refuses an unsafe place for the second home directory. In a shared folder its keys would be replicated. Next to a
- * mount point, such as a container's volume, its data would not be persistent.
+ * mount point, such as a container's volume, its data might not be persistent.
  */
 async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefined): Promise<void> {
   const parent = await realpath(dirname(first.path))

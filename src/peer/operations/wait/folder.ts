@@ -100,7 +100,10 @@ export class FolderWork {
     return this.#isScanned ? [] : [{ kind: 'changing' }]
   }
 
-  /** Stops waiting if only lost files remain. The replication status shows that sooner than a 30 s block search. */
+  /**
+   * Returns `lost` instead of `writing` if only lost files remain to be written. The replication status reveals the
+   * loss sooner than the 30 s search for their blocks.
+   */
   async #whileWriting(writing: WaitReason, signal: AbortSignal): Promise<WaitReason[]> {
     const { files = 0 } = writing
     const hasAdvanced = files !== this.#filesToWrite

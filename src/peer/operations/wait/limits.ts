@@ -1,5 +1,5 @@
-// How often `wait` checks, and how long it tolerates each obstacle. None of these times can make it succeed while work
-// remains.
+// How often `wait` checks, and how long it tolerates each obstacle. An obstacle that outlasts its time makes `wait`
+// fail.
 import type { WaitReason } from '../../../api/wait.ts'
 
 export const waitLimits = {

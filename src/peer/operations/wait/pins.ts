@@ -61,7 +61,10 @@ export class PinWork {
   }
 }
 
-/** Reasons to wait that no pin's status shows: replicas being fetched here, locks, and folders not in `except`. */
+/**
+ * Reasons to wait that no pin's status shows: replicas being fetched here, unchecked or incomplete locked content, and
+ * missing copies of folders whose IDs are not in `except`.
+ */
 export async function holdingReasons(
   pins: Pins,
   { except, membership, copies }: { except: readonly string[]; membership: Membership; copies: number },

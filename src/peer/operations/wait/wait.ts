@@ -1,5 +1,5 @@
-// `wait`: the single way to learn that a peer has finished its work. It catches up with the members, and then polls
-// each folder and the pins until they are done or blocked. Nothing runs in the background between calls.
+// `wait` returns once a peer has finished its work. It catches up with the members, and then polls each folder and the
+// pins until they are done or blocked. Nothing runs in the background between calls.
 
 import { isAbsolute } from 'node:path'
 import type { FindingInfo } from '../../../api/findings.ts'
