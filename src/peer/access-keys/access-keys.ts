@@ -161,7 +161,8 @@ export class AccessKeys implements PeerKeys {
           `the key '${key.name}' worked only on the machine that made it; create a new key, and remove this one`,
         )
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
-      if (typeof secret === 'string') throw invalid(`the key '${key.name}' cannot be kept here: ${refusals[secret]}`)
+      if (typeof secret === 'string')
+        throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
       // The key must not gain the rights of this machine, which becomes its creator.
       const mayWrite = (folder: string): boolean =>
         !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'

@@ -218,4 +218,7 @@ export class Uploads implements Worker {
 }
 
 export const unknownUpload = (): NodeError =>
-  new NodeError('UPLOAD_UNKNOWN', 'this machine has no such upload; it has ended, or was begun on another member')
+  new NodeError(
+    'UPLOAD_UNKNOWN',
+    'this machine has no such upload; it was completed or aborted, has expired, or was begun on another member',
+  )

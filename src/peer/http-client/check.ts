@@ -25,7 +25,9 @@ export function faultOf(schema: Schema, value: unknown, at = ''): string | undef
   if (type !== undefined && !types[type as string]!(value)) return `${place} must be ${type}`
   if (words && !words.includes(value)) return `${place} must be one of ${words.join(', ')}`
   if (options && !options.some((option) => faultOf(option, value) === undefined))
-    return options.length === 1 ? faultOf(options[0]!, value, at) : `${place} must match one of its descriptions`
+    return options.length === 1
+      ? faultOf(options[0]!, value, at)
+      : `${place} must match one of the types that /api/v1/openapi.json allows for it`
   if (typeof value === 'string' && format !== undefined && !formats[format as string]!(value))
     return `${place} must match format "${format}"`
   if (typeof value === 'number' && value < Number(minimum)) return `${place} must be >= ${minimum}`

@@ -57,7 +57,7 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
     throw new NodeError(
       'REQUEST_INVALID',
-      `a cluster has at most ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`,
+      `the cluster already has the maximum of ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`,
     )
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))

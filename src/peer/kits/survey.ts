@@ -85,7 +85,7 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      'this key has no address that can be used; give its lines after the dot too, or name a machine that stores the folders with --from HOST',
+      'this key has no address that can be used; enter the whole key, including the part after the dot, or name a machine that stores the folders with --from HOST',
     )
   const asked = new Map<PeerId, Promise<Answer>>()
   const outcomes = await Promise.allSettled(

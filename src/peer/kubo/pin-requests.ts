@@ -118,7 +118,7 @@ export class PinRequests {
     // A replaced request stays for a while, and must not make its replacement exceed the limits.
     const slack = old ? 1 : 0
     if (this.#entries.size >= requestsMax + slack)
-      throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests`)
+      throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests; remove some first`)
     if (same.length >= perCidMax + slack)
       throw new NodeError('REQUESTS_FULL', `one CID can have at most ${perCidMax} pin requests`)
   }

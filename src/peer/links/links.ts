@@ -76,7 +76,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (upload ? asItIsNow : maxSize !== undefined)
         throw new NodeError(
           'REQUEST_INVALID',
-          'only an upload link has a size limit, and an upload link cannot point to a snapshot',
+          'only an upload link has a size limit, and only a download link can be fixed to the current content',
         )
       if (expiresMs !== undefined && !(expiresMs > madeMs && expiresMs <= lastDateMs))
         throw new NodeError('REQUEST_INVALID', 'the expiry of a link must be in the future, and before the year 275760')
@@ -255,7 +255,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
           'REQUEST_INVALID',
-          `'${ref}' is neither a file nor a folder, so it cannot be shared with a link`,
+          `'${ref}' is neither a file nor a directory, so it cannot be shared with a link`,
         )
       const { pins } = resolved.space?.store ?? store
       const isKept = cid.equals(shown) && cid.equals(pins.kept(rootNameOf(before)))

@@ -33,7 +33,10 @@ export class FileRanges {
     const waiting: Piece[] = [{ cid: root, offset: 0, depth: 0 }]
     const expand = (piece: Piece, { data, links, linkSizes, sizeBytes }: FileNode): void => {
       if ((piece.sizeBytes ?? sizeBytes) !== sizeBytes || piece.depth > limits.fileDepthMax)
-        throw new FilesError('DAG_INVALID', `block ${piece.cid} does not fit its place in the file`)
+        throw new FilesError(
+          'DAG_INVALID',
+          `block ${piece.cid} has a different size than its parent block states, or is nested too deeply`,
+        )
       const own = data.subarray(Math.max(0, from - piece.offset), to - piece.offset)
       if (own.byteLength > 0) {
         bytes ??= Buffer.allocUnsafeSlow(to - from)
@@ -50,7 +53,8 @@ export class FileRanges {
     }
     const visit = (piece: Piece): Promise<void> => this.#use(piece.cid, request, (node) => expand(piece, node))
     while (waiting.length > 0) await Promise.all(waiting.splice(-limits.readAheadBlocks).map(visit))
-    if (filled !== to - from) throw new FilesError('DAG_INVALID', `${root} is shorter than recorded`)
+    if (filled !== to - from)
+      throw new FilesError('DAG_INVALID', `${root} ends before the file size that the folder lists`)
     return bytes ?? new Uint8Array()
   }
 

@@ -15,7 +15,7 @@ import { mountTimes } from './limits.ts'
 export async function systemMounts(): Promise<{ path: string; isPotluck: boolean }[]> {
   if (platform.name === 'darwin') {
     const table = await programOutput('/sbin/mount', [])
-    if (table === undefined) throw new NodeError('MOUNT_FAILED', 'the system does not list its mounts')
+    if (table === undefined) throw new NodeError('MOUNT_FAILED', 'cannot list the mounts, because /sbin/mount failed')
     const lines = table.matchAll(/^(.+?) on (\/.*) \(.*\)$/gm)
     return Array.from(lines, ([, source, path]) => ({ path: path!, isPotluck: source === 'potluck' }))
   }

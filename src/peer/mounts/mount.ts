@@ -328,7 +328,8 @@ export class Mount {
     if (!this.row.process) return
     const { pid, started } = this.row.process
     for (let ms = 0; started && (await startOf(pid)) === started; ms += mountTimes.handOverPollMs) {
-      if (ms >= mountTimes.handOverMs) throw new NodeError('MOUNT_BUSY', `its last process (${pid}) is still running`)
+      if (ms >= mountTimes.handOverMs)
+        throw new NodeError('MOUNT_BUSY', `the mount's previous process (${pid}) is still running`)
       await sleep(this.#deps.clock, mountTimes.handOverPollMs, signal)
     }
     await clearDeadMount(this.row.path)

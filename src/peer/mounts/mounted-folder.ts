@@ -132,7 +132,11 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
         // A folder that became private meanwhile has another store.
         if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
-          throw new FoldersError('FOLDER_PAUSED', 'the folder was replaced meanwhile', { retryable: true })
+          throw new FoldersError(
+            'FOLDER_PAUSED',
+            'the folder was made private or replaced while changes were being saved',
+            { retryable: true },
+          )
         return commitChanges(writable(folder), changes, signal, this.#deps.clock.nowMs())
       }),
     ).finally(() => this.#release())
@@ -169,7 +173,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
     for (let ms = 0; !isOpen() && ms < mountLimits.delayMaxMs; ms += reopenPollMs)
       await sleep(clock, reopenPollMs, signal)
     const folder = needFolders().need(name)
-    if (!isOpen()) throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being opened again`)
+    if (!isOpen()) throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' is being reopened; try again`)
     if (folder.access === 'none') folder.requireRunning()
     if (this.#watched?.folder !== folder) {
       this.#watched?.stop()

@@ -94,7 +94,7 @@ export class Mounts implements AsyncDisposable {
     throw refused(
       state === 'unmounted'
         ? `in the former mount of '${name}' at ${path}, ${stagedText(info)}; 'potluck wait' waits until all changes are shared`
-        : `the folder '${name}' already has a mount; run 'potluck unmount ${shellWord(path)}' first`,
+        : `the folder '${name}' still has a mount; run 'potluck unmount ${shellWord(path)}' first`,
     )
   }
 

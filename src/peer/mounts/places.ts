@@ -51,7 +51,8 @@ export async function prepareDirectory(
     if (folder.path !== undefined) requireApart(path, folder.path, `the directory of the folder '${folder.name}'`)
   for (const other of await systemMounts())
     if (other.isPotluck || other.path === path) requireApart(path, other.path, 'another mount')
-  if ((await environment.futurePath(path)) !== path) throw refused(`'${path}' leads through a symbolic link now`)
+  if ((await environment.futurePath(path)) !== path)
+    throw refused(`'${path}' cannot be used, because part of that path has become a symbolic link`)
   if (!withParents && volume !== undefined && ((await volumeOf(path)) ?? volume).length < volume.length)
     throw refused(`the disk at '${volume}' is not mounted`)
   const isEmpty = async (): Promise<boolean> => {

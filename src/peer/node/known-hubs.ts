@@ -99,7 +99,7 @@ export class KnownHubs implements Disposable {
     this.#list = new HubList(table, settings.network)
     this.#bootstrap = bootstrapAddresses(settings)
     const met = (peer: PeerId): void =>
-      void this.note(peer).catch((error: unknown) => log.warn(`a hub was not remembered: ${sentenceOf(error)}`))
+      void this.note(peer).catch((error: unknown) => log.warn(`cannot save the address of a hub: ${sentenceOf(error)}`))
     this.#listeners.defer(host.network.onPeer(({ peer, connected }) => connected && met(peer)))
     this.#listeners.defer(members.onChange(() => this.#apply()))
     for (const { peer } of host.network.connected()) met(peer)
@@ -160,7 +160,9 @@ export class KnownHubs implements Disposable {
     const { host, members, log } = this.#deps
     if (this.#listeners.disposed) return
     const forgotten = this.#list.all().filter(({ peer, origin }) => origin !== 'removed' && members.isForgotten(peer))
-    this.#list.remove(forgotten).catch((error: unknown) => log.debug(`a hub was not removed: ${sentenceOf(error)}`))
+    this.#list
+      .remove(forgotten)
+      .catch((error: unknown) => log.debug(`cannot remove a forgotten hub from the stored list: ${sentenceOf(error)}`))
     const bootstrap = this.#bootstrap.filter((address) => !members.isForgotten(address.split('/p2p/').at(-1) as PeerId))
     host.stayConnected([...bootstrap, ...this.wanted()])
   }

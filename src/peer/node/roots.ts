@@ -61,7 +61,7 @@ export function providing(roots: Pick<Roots, 'has'>, announcer: Pick<Announcer, 
 export function announceKept(pins: Pick<GcRoots, 'list'>, announcer: Pick<Announcer, 'announce'>): Worker {
   return {
     name: 'looking for what was never announced',
-    status: () => 'checks all stored content',
+    status: () => 'announces pins that have not been announced yet',
     async step(signal) {
       await eachOf(pins.list(), limits.announcedAtOnce, async ({ cid }) => {
         signal.throwIfAborted()

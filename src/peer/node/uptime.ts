@@ -50,7 +50,7 @@ export function uptimeWorker(
   let stopListening: (() => void) | undefined
   return {
     name: 'noting how long this machine is on',
-    status: () => (isWanted() ? 'records the uptime every hour' : 'presence is set'),
+    status: () => (isWanted() ? 'records the uptime every hour' : 'does nothing, because presence is set'),
     onWork(wake) {
       stopListening = activity?.onResume(() => unstored && wake())
     },

@@ -38,7 +38,7 @@ export async function invitation(
   const expiresMs = options.expiresMs ?? (chosen && Math.round(clock.nowMs()) + ticketLimits.grantingMs)
   if (components.members.standing === 'forgotten') requireMember(components)
   const secrets = host.secrets()
-  if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invitation: anybody may connect')
+  if (!secrets) throw new NodeError('CONFIG_INVALID', 'an open network needs no invite: anybody may connect')
   const addresses = host.network.addresses()
   const { members } = components
   const others = members

@@ -91,7 +91,7 @@ export class Live {
       try {
         this.#note(topic, await this.#pollers[topic](signal))
       } catch (error) {
-        if (!signal.aborted) log.debug(`watchers could not be notified of ${topic}: ${sentenceOf(error)}`)
+        if (!signal.aborted) log.debug(`cannot read '${topic}' for the event stream: ${sentenceOf(error)}`)
       }
       await sleep(clock, everyMs[topic], signal).catch(() => {})
     }

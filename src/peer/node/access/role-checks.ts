@@ -94,14 +94,14 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
     for (let after: string | undefined = prefix; after !== undefined; ) {
       const page: Awaited<ReturnType<Cluster['records']['list']>> = await records.list(prefix, { ...options, after })
       if (page.unreached.length > owners)
-        throw refused(`cannot check what only ${peer} holds while ${page.unreached.join(', ')} do not answer`)
+        throw refused(`cannot check what only ${peer} holds without an answer from ${page.unreached.join(', ')}`)
       for (const entry of page.entries) {
         const pin = pinOf(entry)
         if (!pin || !isOnlyHolder(pin, peer, readers)) continue
         const proven = await pins.provenHolders(entry.key, options)
         if (proven.some((holder) => readers.has(holder))) continue
         throw refused(
-          `${peer} is the only holder of ${describe(pin)}: no other online machine has a verified copy; ${advice}`,
+          `${peer} is the only holder of ${describe(pin)}: no other online machine has a proven copy; ${advice}`,
         )
       }
       after = page.next

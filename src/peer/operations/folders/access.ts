@@ -51,7 +51,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
       if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
         throw new CoreError(
           'ROLE_REFUSED',
-          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; 'potluck role' makes it a member`,
+          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; 'potluck role MACHINE member' makes it a member`,
         )
       if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
       const changed = await setAccess(components, folder, { peer, level, signal })

@@ -96,7 +96,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
         if (original === undefined || !copy || copy.item.type === 'folder')
           throw new FoldersError(
             'FOLDER_PATH_UNKNOWN',
-            `'${file}' is not part of a conflict; 'potluck folder status' lists the conflicts`,
+            `'${file}' is not a conflict copy; 'potluck folder status' lists the conflicts`,
           )
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
         const gone = { names: pathOf(file), item: undefined }
@@ -217,7 +217,8 @@ export function newPath(file: string, levelsMax?: number): string[] {
 async function requireFile({ state }: OpenFolder, names: readonly string[]): Promise<Item | undefined> {
   await requireParents(state.nodes, state.state.top, names)
   const shown = await state.nodes.shownAt(state.state.top, names)
-  if (shown?.item.type === 'folder') throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a folder already`)
+  if (shown?.item.type === 'folder')
+    throw new FilesError('TARGET_EXISTS', `'${names.join('/')}' is a directory already`)
   return shown?.item
 }
 

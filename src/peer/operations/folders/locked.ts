@@ -175,7 +175,7 @@ async function restoreLocked(
   if (!top?.files) {
     const advice =
       'for deleted files, use --locked --at with a time at which they existed, even one before the first locked state'
-    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files then; ${advice}`)
+    throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${name}' had no files at the chosen time; ${advice}`)
   }
   const { path, files } = await writeDirectory({ reader: folder, nodes: folder.nodes, random }, top, request)
   return { name, path, files, lockedAt: timeOf(seenMs), ...gapsOf(steps) }

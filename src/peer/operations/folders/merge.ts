@@ -37,7 +37,8 @@ function requireMergeable(source: OpenFolder, target: OpenFolder): void {
   const refuse = (why: string): never => {
     throw new NodeError('REQUEST_INVALID', why)
   }
-  if (source.options.name === target.options.name) refuse('give two different folders')
+  if (source.options.name === target.options.name)
+    refuse('a folder cannot be merged with itself; give two different folders')
   for (const [one, other] of [
     [source, target],
     [target, source],

@@ -35,7 +35,8 @@ export async function relocateIfAsked(
   const folder = withDirectory(folders.need(name))
   const from = folder.options.path!
   if (from === to) return { path: to, from, moved: false }
-  if (busyPaths.has(from) || busyPaths.has(to)) throw new NodeError('REQUEST_INVALID', 'a move is under way already')
+  if (busyPaths.has(from) || busyPaths.has(to))
+    throw new NodeError('REQUEST_INVALID', 'a move of this folder, or to this path, is under way already')
   for (const path of [from, to]) busyPaths.add(path)
   try {
     const isMoving = (await isVacant(to)) && (await hasItsFiles(folder, options))

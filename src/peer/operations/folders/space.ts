@@ -65,7 +65,7 @@ function troubleOf(
         ? 'free space on that disk; the folder then stores its copy again by itself'
         : `free space on that disk, add another with 'potluck disk add PATH', or store no second copy of the files with 'potluck folder set ${word} --lean'`,
     }
-  const history = `${formatSize(facts.size)} of earlier versions, most of them of ${JSON.stringify(first.path)}`
+  const history = `${formatSize(facts.size)} of earlier versions, with the largest share from ${JSON.stringify(first.path)}`
   return {
     what: facts.isLean
       ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store) until there is room: it has ${history}, which are left to other machines with proven copies`

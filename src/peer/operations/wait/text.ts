@@ -13,7 +13,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   asking: () => 'asking the other members',
   unreached: (reason) => `no answer from ${peersOf(reason)}`,
   voting: (reason) =>
-    `the change of presence is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
+    `the change of the presence setting is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
   excluded: () => 'the cluster does not accept this machine',
   failed: () => 'an error occurred',
   paused: () => "it is paused; 'potluck folder resume' continues it",
