@@ -1,11 +1,14 @@
-// Runs a batch operation on any number of paths, in as few requests as the API allows.
+// Runs a batch operation on any number of paths, split into requests that stay within the API's limits.
 import { ask } from './peer.js'
 import { splitByWeight } from './split.js'
 
 /** @typedef {{ file: string, code?: string, message: string }} FileFailure */
 /** @typedef {{ done: string[], failed: FileFailure[], atMs?: number }} BatchResult */
 
-/** A request has at most 1 MiB and 5,000 paths. A character takes up to three bytes. */
+/**
+ * The byte budget of a request, and the least that one path uses of it. They keep a request below the API's limits of 1
+ * MiB and 5,000 paths. A character takes up to three bytes.
+ */
 const [requestBytes, pathBytesMin] = [900_000, 200]
 
 /**

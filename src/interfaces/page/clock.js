@@ -1,7 +1,7 @@
 // The current time and the timers of the page. The time follows the peer's clock: a browser on another machine may be
 // years off, and would then create a one-week link that has already expired.
 
-/** How far the browser is ahead of the peer. */
+/** How far the browser's clock is ahead of the peer's. */
 const aheadMs = await fetch('/health').then(
   ({ headers }) => Date.now() - Date.parse(headers.get('date')),
   () => 0,

@@ -1,5 +1,5 @@
 // Content of files: where a browser loads it from, and what can be shown of it. A file is `{ folder, path, cid }`: `path` is a string,
-// and `cid`, which is optional, selects a version and lets the browser cache it.
+// and `cid`, which is optional, selects a version and lets the browser cache the content.
 import { load, pass } from './peer.js'
 
 const kinds = {

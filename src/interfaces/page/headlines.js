@@ -12,7 +12,7 @@ import { counted } from './words.js'
 /**
  * @typedef {object} Headline
  * @property {string} title
- * @property {string | undefined} [advice] Undefined if only the peer's own advice is specific enough.
+ * @property {string | undefined} [advice] What to do. If undefined, the peer's advice is shown instead.
  * @property {string | undefined} [command]
  * @property {import('./remedies.js').Way | undefined} [way]
  * @property {{ message: string, mend?: string | undefined }} [source] The peer's report, which is shown on request.
@@ -202,7 +202,7 @@ function findingHeadline(alike, viewer) {
 
 /**
  * `urgent` has the problems, the findings that need action, and the first finding that is not a note. `notes` has the
- * exceptions to "safe". Each title occurs once, except that problems are never dropped.
+ * exceptions to "safe". A finding is merged into an urgent headline that has the same title.
  * @param {Pick<import('../../api/peer.ts').Status, 'problems' | 'findings'>} status
  * @param {Viewer} viewer
  */

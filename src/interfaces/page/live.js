@@ -39,7 +39,10 @@ export function useLive(pick) {
   return latest.current.picked
 }
 
-/** Who is using the page: undefined for the owner, `{ name, isReadOnly }` on a paired device. Known before any view is drawn. */
+/**
+ * Who is using the page: undefined for this machine's user, `{ name, isReadOnly }` on a paired device. Known before any
+ * view is drawn.
+ */
 export const useDevice = () => useLive((live) => live.device)
 
 /** Whether the peer answers. An effect that depends on it can repeat what failed during an outage. */

@@ -15,7 +15,7 @@ const unreached = () => new PeerError({ code: 'NO_PEER', message: 'potluck does 
 
 export const pass = () => localStorage.getItem(storedPass) ?? ''
 
-/** Trades the key of the link, if there is one, for a pass. Throws PeerError. */
+/** If the page's URL has a sign-in key, exchanges that key for a pass. Throws PeerError. */
 export async function enter() {
   const key = /^#open=([\w-]+)$/.exec(location.hash)?.[1]
   if (!key) return
@@ -50,8 +50,8 @@ async function send(path, { headers, ...options }) {
 }
 
 /**
- * Runs an operation, such as `folder/share` (see docs/reference/http.md). Returns its result, or an array if it has
- * many. Throws PeerError, whose message can be shown to the user.
+ * Runs an operation, such as `folder/share` (see docs/reference/http.md). Returns its result, or an array if the
+ * operation yields a sequence of results. Throws PeerError, whose message can be shown to the user.
  */
 export async function ask(operation, args = {}, { signal } = {}) {
   const headers = { ...json, accept: 'application/json' }

@@ -32,7 +32,8 @@ function fateOf(findings, { isComplete, isDoubted }) {
   const losses = findings.filter(({ severity }) => severity === 'loss')
   if (losses.length > 0) return losses.some(({ kind }) => kind === 'soleReader') ? 'locked' : 'loss'
   if (isDoubted || findings.some(({ severity }) => severity === 'unknown')) return 'unknown'
-  // Without findings and without copies, the folder is empty, or the lost machines have no part of it.
+  // No loss was found although no complete copy survives: the folder is empty, or the lost machines store none of its
+  // content.
   if (!isComplete) return 'unaffected'
   return findings.length > 0 ? 'withKey' : 'back'
 }

@@ -1,7 +1,8 @@
 // What a click does to the selection in a list. Pure.
 
 /**
- * Toggles `name`. With an `anchor`, as for a click with Shift, all names between the two get its new state.
+ * Toggles `name`. With an `anchor`, as for a click with Shift, the whole range from `anchor` to `name` gets the new
+ * state of `name`.
  * @param {Set<string>} selected
  * @param {{ names: string[], name: string, anchor?: string | undefined }} click
  */

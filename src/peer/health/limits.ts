@@ -10,8 +10,8 @@ export const healthLimits = {
 
 export const healthTimes = {
   /**
-   * `doctor` warns when announcements are this overdue. By then the provider records of the last announcement have used
-   * up half of their remaining lifetime.
+   * `doctor` warns when announcements are this overdue. It is half of the time between a provider record's scheduled
+   * renewal and its expiry.
    */
   announceLateMs: 13 * 3_600_000,
 } as const

@@ -71,7 +71,7 @@ export async function lostContent(
     const lost = (await handle?.folder.replication.status({ signal }))?.lost
     return lost?.files ? { name, ...lost } : undefined
   }
-  // Ignore failures: content that cannot be examined is still reported as lacking copies.
+  // Ignore failures: content that cannot be examined is still reported as having too few copies.
   const found = await Promise.allSettled([...down.pins.map(ofPin), ...down.folders.map(ofFolder)])
   signal.throwIfAborted()
   return found.flatMap((one) => (one.status === 'fulfilled' && one.value ? [one.value] : []))

@@ -17,7 +17,7 @@ export interface SiteFacts {
   onOne: readonly (OnOneSite & { isPrivate: boolean; isNamesake?: boolean })[]
   /** Online members that did not report which content lacks an off-site copy. */
   silent: readonly PeerId[]
-  /** Folders that the user wants no off-site copy of. */
+  /** The names of the folders that need no off-site copy, from the setting `offsite.except`. */
   except: readonly string[]
 }
 
@@ -58,7 +58,7 @@ function lackOf(
   const what = `${count} ${isPrivate ? 'private ' : ''}${kind}${count === 1 ? ' has' : 's have'}`
   const subject = name === undefined ? what : `${isNamesake ? 'a second, unencrypted' : 'the'} folder ${name} has`
   const isExcepted = name !== undefined && except.includes(name)
-  // Pins cannot be private.
+  // An accepted lack is not a finding. For a pin, `plain` and `excluded` have no remedy: it cannot be made private.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
   const word = name === undefined ? 'NAME' : shellWord(name)
   const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]

@@ -1,4 +1,4 @@
-// Gathers what the safety model knows about the copies of all pins and folders.
+// Gathers the facts about the copies of all pins and folders, from which findings/list.ts computes the findings.
 // It queries every online member.
 import type { Abortable } from '../../base/abort.ts'
 import type { Shortage } from '../../content/pins/ports.ts'

@@ -26,7 +26,7 @@ export interface SafetyFacts {
   isStorage?: boolean
   /** All other members are storage machines. */
   isOnlyReader?: boolean
-  /** All content that lacks copies is in private folders that are not open here. */
+  /** All content with too few copies is in private folders that are not open here. */
   isOnlyPrivateShort?: boolean
   offSite?: OffSiteFacts | undefined
   /** Why the other members exclude this machine, if they do. */
@@ -35,19 +35,19 @@ export interface SafetyFacts {
   protections?: readonly Finding[]
   /** Folders that should be open here, and why they are not. */
   unopened?: readonly { name: string; why: string }[]
-  /** This machine was invited, and has not reached any other yet. */
+  /** This machine was invited, and has not reached any other member yet. */
   hasMetNobody?: boolean
   hasLostCatalog?: boolean
   /** The cluster has other machines, and none of them is online. */
   isAlone?: boolean
-  /** The others are unreachable, as expected: this machine is a sleeper, or has left its usual network. */
+  /** Other members are unreachable, as expected: this machine is a sleeper, or has left its usual network. */
   isOffline?: boolean
   hasNoPresence?: boolean
   /** Machines whose presence is `sometimes`, unless they have been gone for too long. */
   sleepers?: readonly PeerId[]
-  /** Some machines are away, and all of those are sleepers. */
+  /** Some machines are offline, and all of those are in `sleepers`. */
   areOnlySleepersAway?: boolean
-  /** Machines that can keep copies, this one included. */
+  /** The number of joined members that offer space, which may include this machine. */
   machines: number
   /** A machine that can keep copies is offline. */
   isStorerAway?: boolean

@@ -41,7 +41,7 @@ export async function finishChange({ home, store }: ChangeDeps): Promise<void> {
   await home.removeChange()
 }
 
-/** Builds the change that undoes the given one. It must be called before that one is applied. */
+/** Builds the change that undoes the given one. It must be called before the given change is applied. */
 export async function inverseChange({ home, store }: ChangeDeps, { files, tables }: Change): Promise<Change> {
   const back: Change = { files: {}, tables: {} }
   for (const name of Object.keys(files) as HomeFile[]) back.files[name] = (await home.readFile(name)) ?? null

@@ -99,10 +99,10 @@ export function oneOf<const W extends string>(choices: readonly W[]) {
   return { choices, parse }
 }
 
-/** The next multiple of 1 kB above the rate at which receivers drop a supplier as stalled. */
+/** The next multiple of 1 kB above the rate at which receivers treat a sending peer as stalled. */
 const transferRateMin = Math.ceil(limits.stallBytes / times.stallMs) * 1_000
 
-/** A limit for block traffic in bytes per second; 0 is none. */
+/** A limit for block traffic in bytes per second; 0 means no limit. */
 export function transferRate(value: unknown): number {
   const expected = `a size per second such as 2MB, at least ${exactSize(transferRateMin)}, or 0 for no limit`
   const rate = amount(parseRate, Number.MAX_SAFE_INTEGER, expected)(value)

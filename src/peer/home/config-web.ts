@@ -7,7 +7,7 @@ export interface WebConfig {
   readonly 'page.origins': readonly string[]
   /** The base URL of links. If empty, the gateway's address is used. */
   readonly 'links.url': string
-  /** HOST:PORT; empty: off. */
+  /** The HOST:PORT at which links are served to the local network; empty if they are not. */
   readonly 'links.home': string
 }
 
@@ -44,7 +44,9 @@ export const webKeys = {
   },
 } as const
 
-/** Throws CONFIG_INVALID if links share the page's origin: they are public, and that origin holds the owner's login. */
+/**
+ * Throws CONFIG_INVALID if links share the page's origin: links are public, and that origin stores the user's session.
+ */
 export function requireSeparateOrigins(config: WebConfig): void {
   const links = config['links.url'] && new URL(config['links.url']).origin
   if (!config['page.origins'].includes(links)) return

@@ -60,7 +60,7 @@ export interface Config
   readonly 'tls.key': string
   readonly insecure: boolean
   readonly 'pins.origins': boolean
-  /** `NAME=PATH` each. */
+  /** DNS names with their content paths, each as `NAME=PATH`. */
   readonly dnslinks: readonly string[]
   readonly bootstrap: readonly string[]
   readonly network: 'private' | 'open'
@@ -69,7 +69,7 @@ export interface Config
   readonly hubs: readonly string[]
   readonly mdns: boolean
   readonly upnp: boolean
-  /** Multiaddrs to announce instead of the detected ones. */
+  /** Multiaddrs to announce ahead of the detected ones, or in the open network instead of them. */
   readonly announce: readonly string[]
   /** Bytes per second that this machine relays for others; 0 is no limit. */
   readonly 'relay.rate': number
@@ -378,7 +378,7 @@ export function showSetting<K extends ConfigKey>(key: K, value: Config[K]): stri
   return Array.isArray(value) ? value.join(' ') || '(none)' : String(value)
 }
 
-/** Shows all settings or one, or sets one. Throws CONFIG_INVALID. */
+/** Returns all settings, or only `key`. With `value`, it first saves that setting. Throws CONFIG_INVALID. */
 export async function configure(home: Home, key?: string, value?: string): Promise<Partial<Config>> {
   const settings = await readSettings(home)
   if (key === undefined) return mergeConfig({}, settings)
@@ -394,7 +394,7 @@ export async function configure(home: Home, key?: string, value?: string): Promi
   return { [key]: parsed ?? configKeys[key as ConfigKey].fallback }
 }
 
-/** One setting from text or JSON. Throws CONFIG_INVALID. */
+/** Parses one setting from text or JSON. Throws CONFIG_INVALID. */
 export function parseSetting(key: string, value: unknown, where = 'config'): Config[ConfigKey] {
   if (!Object.hasOwn(configKeys, key))
     throw new NodeError(

@@ -1,10 +1,12 @@
-// Detects that a home directory was duplicated or restored from a backup. A copy lacks the original's later writes, so
-// it must not keep the same writer IDs in version vectors: its writes would be mistaken for old ones and lost.
+// Detects that a home directory was duplicated or restored from a backup. A duplicate lacks the original's later
+// writes, so it must not keep the same writer IDs in version vectors: its writes would be mistaken for old ones and
+// lost.
 //
 // The catalog's inode and birth time are recorded, and so is the change time of the identity file. That file is written
-// only once, so a new time means that a backup was copied over it. If any of these differs, records and folders get new
-// writer IDs, which is harmless after a false alarm. Overwriting only the catalog in place, or rolling back a whole
-// disk, is not detected; folders/state/writers.ts and records/dots.ts make those cases harmless.
+// only for a new identity, so a new time usually means that a backup was copied over it. If any of these differs,
+// records and folders get new writer IDs, which is harmless after a false alarm. Overwriting only the catalog in place,
+// or rolling back a whole disk, is not detected; folders/state/writers.ts and records/dots.ts make those cases
+// harmless.
 
 import { stat } from 'node:fs/promises'
 import type { Log } from '../../base/log.ts'
@@ -29,11 +31,12 @@ interface CopyDeps {
   log: Log
 }
 
-/** Takes new writer IDs if the home directory is a copy. Throws if the catalog cannot be inspected or written. */
+/** Takes new writer IDs if the home directory was duplicated. Throws if the catalog cannot be inspected or written. */
 export async function noticeCopy({ home, store, random, log }: CopyDeps): Promise<void> {
   const places = store.table('home')
   const catalog = await stat(home.at('catalog/data.mdb'), { bigint: true })
-  // With coarse timestamps, as on FAT, a copy can have the same change time. Even an unstable inode is safer there.
+  // With coarse timestamps, as on FAT, a duplicate can have the same change time. So compare the inode there too, even
+  // if unstable inodes cause false alarms.
   const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
   const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
   const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
@@ -51,6 +54,6 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
     await disownGroups(prefixed(members, `${vaultPrefix}pins/`))
     for (const table of [folders, ...privateTables(folders)]) await renewAuthors(table, random)
   }
-  // Written last, so that the copy is detected again after a crash in the steps above.
+  // Written last, so that the duplicate is detected again after a crash in the steps above.
   await places.write([{ put: placeRow, value: place }])
 }

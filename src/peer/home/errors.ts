@@ -69,7 +69,7 @@ export type NodeErrorCode =
 
 export class NodeError extends CodedError<NodeErrorCode> {}
 
-/** `wait` has ended before the work was done. */
+/** Thrown when `wait` ends before the work was done. */
 export class UnsettledError extends NodeError {
   readonly reasons: readonly WaitReason[]
 
@@ -112,7 +112,7 @@ export interface ShownError {
   code: string
   message: string
   exit: number
-  /** Only with UNSETTLED. */
+  /** What `wait` was still waiting for; only with the code UNSETTLED. */
   reasons?: readonly WaitReason[]
 }
 
@@ -127,7 +127,7 @@ export class RelayedError extends Error {
   }
 }
 
-/** The code, message, exit code and HTTP status of anything thrown. Errors without a code are reported as bugs. */
+/** The code, message, exit code and HTTP status of anything thrown. Errors without a potluck code become INTERNAL. */
 export function describeError(error: unknown): ShownError & { http: number } {
   if (error instanceof RelayedError) return { ...error.shown, http: 502 }
   if (error instanceof CodedError) {

@@ -16,8 +16,8 @@ const portsIn = (value: string | readonly string[]): number[] =>
 
 /**
  * The peer must not be running. Ports that the user has set are kept. `beside` has the settings of other home
- * directories: their ports are avoided even if they are not running, and the first one supplies the host addresses.
- * Returns the settings that were saved.
+ * directories: their ports are avoided even if their peers are not running, and the first one supplies the host
+ * addresses. Returns the settings that were saved.
  */
 export async function chooseFreePorts(home: Home, beside: readonly Config[] = []): Promise<Ports> {
   // An existing peer in the default home directory keeps its ports, because others already know them.

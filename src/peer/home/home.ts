@@ -60,7 +60,7 @@ export class Home {
     return diskSpace(this.path)
   }
 
-  /** True if the directory does not exist or has none of a home's files. Other errors show when it is opened. */
+  /** True if the directory does not exist or has none of potluck's files. Other errors show when it is opened. */
   async isMissing(): Promise<boolean> {
     const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', changeFile]
     return await readdir(this.path).then(
@@ -91,7 +91,7 @@ export class Home {
     return (keys & 0o044) !== 0 && ((await modeOf('.')) & 0o011) !== 0
   }
 
-  /** A secret file, or undefined if there is none yet. */
+  /** The decoded content of a key file, or undefined if the file does not exist. */
   async readSecret(name: 'identity.key' | 'cluster.key'): Promise<Uint8Array | undefined> {
     const text = await this.#read(name)
     if (text === undefined) return undefined

@@ -1,6 +1,6 @@
-// Identifies the process that holds a home directory's lock, and checks whether it is alive. Process IDs are reused, so
-// the start time is compared if the system reports it. Otherwise the holder's liveness socket (pulse.ts) decides. A
-// holder that cannot be checked counts as alive.
+// Identifies the process that holds a home directory's lock file (here called the holder), and checks whether it is
+// alive. Process IDs are reused, so the start time is compared if the system reports it. Otherwise the holder's
+// liveness socket (pulse.ts) decides. A holder that cannot be checked counts as alive.
 import fs from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { codeOf } from '../../base/errors.ts'
@@ -25,7 +25,7 @@ export interface Holder extends ProcessIdentity {
   site?: string | undefined
   /** The file name of its liveness socket, if it could create one. */
   pulse?: string
-  /** `start`, or a command that needs the store for a moment. */
+  /** The command that the process runs: `start` for a peer, or another one that opens the store briefly. */
   doing: string
 }
 
@@ -40,7 +40,8 @@ export async function thisProcess(): Promise<ProcessIdentity> {
 
 /**
  * Identifies the machine without its host name, which changes with the network on macOS and with each new container.
- * Two live processes with the same result are on one machine, since a disk is local to only one machine at a time.
+ * On macOS the result is the hardware UUID. Elsewhere it only says that the home directory is on a local disk, which
+ * suffices: a disk is local to one machine at a time. Undefined if neither can be established.
  */
 export async function siteOf(home: Home): Promise<string | undefined> {
   if (platform.name === 'darwin') {

@@ -1,6 +1,6 @@
-// One process at a time opens a home. The lock is a file that names the process; it is taken by linking a finished file
-// into place, which is atomic, so two that start at once cannot both succeed. A lock whose process is gone (crash,
-// power loss) is stale and is recovered.
+// Lets only one process at a time open a home directory. The lock is a file that names the process; it is taken by
+// hard-linking a finished file into place, which is atomic, so two processes that start at once cannot both succeed. A
+// lock whose process is gone (crash, power loss) is stale and is replaced.
 
 import fs, { readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
@@ -24,11 +24,11 @@ const remove = (path: string): Promise<void> => retry(() => rm(path, { force: tr
 
 export interface LockOptions extends Abortable {
   doing: string
-  /** How long to wait for a command that holds the home for a moment; a running peer is not waited for. */
+  /** How long to wait for a command that holds the lock briefly; a running peer is not waited for. */
   waitMs: number
 }
 
-/** Takes the lock of a home; the returned function releases it. Throws ALREADY_RUNNING or HOME_BUSY. */
+/** Takes the lock of a home directory; the returned function releases it. Throws ALREADY_RUNNING or HOME_BUSY. */
 export async function lockHome(
   deps: { home: Home; clock: Clock; random: Random },
   options: LockOptions,

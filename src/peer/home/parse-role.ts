@@ -1,5 +1,5 @@
-// Reads a role that a user typed. The CLI and the library share it, so that both accept the same spellings and give the same
-// error. It does not check who may assign the role.
+// Parses a role that a user typed. The CLI and the library share this parser, so that both accept the same spellings
+// and give the same error. It does not check who may assign the role.
 import { type Role, roles } from '../../core/rights.ts'
 import { NodeError } from './errors.ts'
 

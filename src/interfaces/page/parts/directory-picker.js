@@ -12,7 +12,7 @@ export const lastName = (path) => path.split(/[/\\]/).findLast(Boolean) ?? path
 
 /**
  * `onChange` gets the directory that is shown, and undefined while a typed path has not been opened.
- * With `needsChoice`, the initial directory (the user's home) is not reported unless the user navigates to it.
+ * With `needsChoice`, the initial directory (the user directory, `~`) is not reported unless the user navigates to it.
  * @param {{ needsChoice?: boolean, onChange: (path: string | undefined) => void }} props
  */
 export function DirectoryPicker({ needsChoice, onChange }) {

@@ -1,5 +1,5 @@
-// The entries of a directory as square tiles. Only the rows on the screen and one more are drawn, so the number of thumbnails
-// that load does not depend on the size of the directory.
+// The entries of a directory as square tiles. Only the rows on the screen and one more on each side are drawn, so the
+// number of thumbnails that load does not depend on the size of the directory.
 import { html } from 'htm/preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { kindOf } from '../content.js'

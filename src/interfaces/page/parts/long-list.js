@@ -11,7 +11,10 @@ const nearRows = 20
 
 const px = (length) => `${length}px`
 
-/** The range of the `count` rows of the element in `list` that are on the screen, or at most `beyond` rows from it. */
+/**
+ * Returns the range of rows to render: those on the screen, and `beyond` more on each side. `list` refers to an element
+ * with `count` rows.
+ */
 export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
   const [[first, last], set] = useState([0, 0])
   // A layout effect, because the cleanup of `useEffect` runs a frame late, when a scroll event could find no list.

@@ -1,5 +1,5 @@
 // Toast notifications at the edge of the page, for results that the user might not otherwise see. They disappear
-// automatically, except for errors, which stay until they are dismissed.
+// automatically, except for errors, which stay until they are dismissed or displaced by newer notices.
 import { html } from 'htm/preact'
 import { useLayoutEffect, useState } from 'preact/hooks'
 import { after } from '../clock.js'

@@ -1,5 +1,5 @@
-// Previews of pictures, videos, audio, PDF and text. Long files are loaded with range requests, and photos as large
-// thumbnails. Other files can only be downloaded.
+// Previews of pictures, videos, audio, PDF and text. Only the beginning of a long text is loaded, and photos are shown
+// as large thumbnails. Other files can only be downloaded.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { addressOf, kindOf, textOf } from '../content.js'

@@ -2,7 +2,7 @@
 import { html } from 'htm/preact'
 import { encode } from 'uqr'
 
-/** `label` says what it holds, for screen readers. */
+/** `label` describes the code for screen readers. */
 export function QrCode({ text, label }) {
   const { data, size } = encode(text, { border: 2 })
   const dark = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? [`M${x} ${y}h1v1h-1z`] : [])))

@@ -1,4 +1,5 @@
-// The roles of machines as the page names them, and this machine's own. Views use it to say why a control is disabled.
+// The roles of machines as the page names them, and this machine's role, with which views explain why a control is
+// disabled.
 import { html } from 'htm/preact'
 import { useLive } from '../live.js'
 

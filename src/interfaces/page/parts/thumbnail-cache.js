@@ -1,7 +1,7 @@
 // Keeps small thumbnails in the browser's cache storage, because Chrome disables its HTTP cache after a certificate
 // warning. Only responses marked `immutable` are kept, which excludes the thumbnails of private folders.
 
-/** Cached thumbnails, at about 15 kB each. The oldest beyond this number are deleted when the page is next opened. */
+/** How many thumbnails, of about 15 kB each, remain when the cache is opened. The oldest are deleted first. */
 const keptMax = 4_000
 /** @type {Promise<Cache | undefined> | undefined} */
 let opened

@@ -1,5 +1,5 @@
 // The small picture of a file, or its icon. A browser has six connections to the peer, so only a few thumbnails load at a time,
-// and those that scroll away are dropped. The original is never loaded.
+// and a request is cancelled when its thumbnail scrolls out of view. The original is never loaded.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { after } from '../clock.js'
@@ -50,7 +50,7 @@ export function Thumbnail(place) {
   `
 }
 
-/** @param {{ src: string, alt: string, fallback: unknown }} props `src` must also be the key. */
+/** @param {{ src: string, alt: string, fallback: unknown }} props Pass `src` as the component's `key` too. */
 export function QueuedImage({ src, alt, fallback }) {
   const image = useRef(/** @type {HTMLImageElement | null} */ (null))
   const [state, setState] = useState('pending')

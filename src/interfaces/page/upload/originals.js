@@ -8,7 +8,7 @@ const advice = {
 }
 
 /**
- * What to tell a user who uploads photos or videos from this device; undefined if it sends files unchanged.
+ * What to tell a user who uploads photos or videos from this device; undefined except on iOS and Android.
  * @param {{ userAgent: string, maxTouchPoints: number }} device
  * @returns {string | undefined}
  */

@@ -12,7 +12,10 @@ export const uploadLimits = {
   vainWritesMax: 3,
   /** Files that have been sent wait this long for others, so that they share one change of the folder. */
   gatherMs: 3_000,
-  /** Sending pauses while this many sent files await a commit: the peer keeps at most 1,000 unfinished uploads. */
+  /**
+   * Sending pauses while this many sent files wait to be added to their folder: the peer keeps at most 1,000 unfinished
+   * uploads.
+   */
   finishedTogether: 200,
   /** Consecutive failures before an upload is abandoned: about an hour without progress. */
   failuresMax: 720,
@@ -24,7 +27,8 @@ const temporary = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
 const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
 
 /**
- * `retry` after a pause, `skip` this file, or `stop` all uploads to the folder. `failures` counts those since the last progress.
+ * `retry` after a pause, `skip` this file, or `stop` all uploads to the folder. `failures` is the number of failures
+ * since the last progress.
  * @param {Failure} failure
  * @param {number} failures
  */
@@ -40,7 +44,7 @@ export function reactionTo({ status, code }, failures) {
 export const pauseMs = (failures) => Math.min(5_000, 250 * 2 ** failures)
 
 /**
- * How long a request may show no progress. It grows, because a slow link looks stalled while its buffers drain.
+ * How long a request may show no progress. It grows, because a slow connection looks stalled while its buffers drain.
  * @param {number} stalls
  */
 export const patienceMs = (stalls) => Math.min(120_000, 20_000 * (1 + stalls))

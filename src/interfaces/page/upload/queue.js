@@ -13,7 +13,7 @@ import { finish, transfer } from './requests.js'
 export class UploadQueue {
   files = 0
   bytes = 0
-  /** Bytes that the peer has, and those of them that crossed the network. */
+  /** Bytes that the peer has, including content that it had before. `sentBytes` counts only bytes that were sent. */
   arrivedBytes = 0
   sentBytes = 0
   isConnected = true
@@ -23,7 +23,7 @@ export class UploadQueue {
   placed = []
   /** @type {{ upload: Upload, why: string, code?: string | undefined }[]} */
   failed = []
-  /** @type {Upload[]} Taken from the end. */
+  /** @type {Upload[]} The uploads that have not started. The last entry starts next. */
   #waiting = []
   /** @type {Upload[]} */
   #arrived = []

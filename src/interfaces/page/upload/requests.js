@@ -1,4 +1,4 @@
-// The requests of an upload: each is ended when it stalls, and repeated while the connection or the peer is down.
+// The requests of an upload: each is aborted when it stalls, and repeated while the connection or the peer is down.
 import { after } from '../clock.js'
 import { pass } from '../peer.js'
 import { fileCid } from './file-cid.js'
@@ -14,7 +14,7 @@ import { patienceMs, pauseMs, reactionTo, uploadLimits } from './policy.js'
  * @property {File} file
  * @property {boolean} [isMedia]
  * @property {boolean} anyName
- * @property {number} offset How much of it the peer has, or is about to have.
+ * @property {number} offset How many bytes of the file the peer has, including those in transit.
  * @property {number} restarts
  * @property {string | undefined} [cid]
  * @property {boolean} [wasSent]

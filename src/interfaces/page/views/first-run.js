@@ -1,5 +1,6 @@
-// The first-run guide, which takes the place of Home on a new machine: its name and presence, its cluster, a folder, and starting automatically.
-// The peer stores the step, so a reload continues there. Every step can be done later elsewhere in the page.
+// The first-run guide, which takes the place of Home on a new machine: the machine's name and presence, its cluster, a
+// folder, and starting automatically. The peer stores the step, so a reload continues there. Every step can be done
+// later elsewhere in the page.
 
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'

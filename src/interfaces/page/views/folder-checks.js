@@ -103,7 +103,8 @@ export function Findings({ findings, total = findings.length }) {
 }
 
 /**
- * Confirms a revert. Its result stays until dismissed, because nothing else says where the local files were moved.
+ * Confirms a revert. The dialog then shows the result until it is closed, because nothing else says where the local
+ * files were moved.
  * @param {{ name: string, onClose: () => void }} props
  */
 function RevertDialog({ name, onClose }) {

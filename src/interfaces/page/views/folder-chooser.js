@@ -1,5 +1,5 @@
-// The three ways to get a folder onto this machine: share a directory, open a folder of the cluster, or recover a private one from
-// its key. The list of folders and the first-run guide use the same dialogs.
+// Dialogs that get a folder onto this machine: share a directory, open a folder of the cluster, or recover a private
+// one from its key. The list of folders and the first-run guide both use them.
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'

@@ -1,4 +1,5 @@
-// The settings of a folder: pausing, what this machine keeps, its readers, its retention period, and ending it here or everywhere.
+// The settings of a folder: pausing, what this machine keeps, its readers, its retention period, and closing it here or
+// removing it from all machines.
 
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'

@@ -1,5 +1,5 @@
-// A private folder's readers and its recovery key. Granting and revoking each say first what they do, and the key is shown with a
-// request to store it.
+// A private folder's readers and its recovery key. The dialogs explain the effect of granting or revoking access before
+// applying it, and ask the user to store the key.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { useLive } from '../live.js'

@@ -97,7 +97,7 @@ function Directory({ name, path, query, folder }) {
 
 const noEntries = { entries: [], total: 0 }
 
-/** A key that changes with the folder's contents or writability, to refresh the listing. The latest change suffices. */
+/** A key that changes with the folder's contents or writability, so that the listing is refreshed. */
 const markOf = ({ cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
   [cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 

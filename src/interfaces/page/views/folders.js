@@ -75,7 +75,9 @@ function AllFolders() {
   `
 }
 
-/** A folder with a duplicate name. The private one is usually the original, so only the plain one can be ended here. */
+/**
+ * A folder with a duplicate name. The private one is usually the original, so only the plain one gets a Remove button.
+ */
 function Namesake({ name, id, isPrivate }) {
   const { isAdmin } = useRole()
   const [isEnding, setEnding] = useState(false)

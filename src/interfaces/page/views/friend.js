@@ -1,5 +1,5 @@
-// Inviting a friend's machine: which folders become private, whether the rendezvous is used, and then the ticket. Nothing is chosen
-// for the user. It does what `potluck invite --friend` does.
+// Inviting a friend's machine: which folders become private, whether the rendezvous is used, and then the ticket. No
+// option is preselected. The dialog does what `potluck invite --friend` does.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

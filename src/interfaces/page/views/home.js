@@ -1,5 +1,5 @@
 // The Home view: a headline on whether everything is safe, with remedies if it is not, then the machines, the
-// folders and the current transfers. It fits on one screen.
+// folders and the current transfers.
 
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
@@ -192,7 +192,7 @@ const OtherFolders = ({ folders }) => html`
   </section>
 `
 
-/** The current transfer rates, and the files that each machine still lacks. */
+/** The current transfer rates, and the files that online machines still lack. */
 function Moving({ folders, members }) {
   const { sentPerSecond, receivedPerSecond } = useLive((live) => live.traffic) ?? {
     sentPerSecond: 0,

@@ -153,7 +153,7 @@ const useAddresses = () =>
 function Invite({ invite, error, terms: { role, once, expiry }, isChanged }) {
   const isLoopback = useAddresses().every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address))
   const steps = useRef(/** @type {HTMLElement | null} */ (null))
-  // The button that creates an invite may be a screen below it.
+  // Scroll up to the new invite, which may be a whole screen above the button that created it.
   useLayoutEffect(() => void (isChanged || steps.current?.closest('dialog')?.scrollTo(0, 0)), [isChanged])
   const pending = isChanged
     ? 'Choose “Create the invite” below.'

@@ -1,5 +1,5 @@
-// The form that joins a cluster, in the first-run guide and among the machines. Before anything is sent, it says what of this
-// machine the members will see.
+// The form that joins a cluster, in the first-run guide and in the Machines view. Before joining, it lists the content
+// of this machine that the members will be able to read.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

@@ -1,4 +1,5 @@
-// Links give people without potluck access to files and directories. This lists, creates and ends this machine's links.
+// Links give people without potluck access to files and directories. This lists, creates and revokes this machine's
+// links.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import { nowMs } from '../clock.js'
@@ -74,7 +75,10 @@ const Nothing = () => html`
   </div>
 `
 
-/** Shows a link and who can open it, with a QR code unless it is local only. `onChange` gets it if its URL changes. */
+/**
+ * Shows a link and who can open it, with a QR code unless the link opens only on this machine. `onChange` gets the
+ * updated link if its URL changes.
+ */
 function LinkDialog({ link, onChange, onClose, onEnd }) {
   const isLocal = link.opens === 'machine'
   const view = viewAddressOf(link)

@@ -1,4 +1,4 @@
-// Changing the role of a machine. The dialog says what the change takes away before it is made.
+// Changing the role of a machine. The dialog lists the effects before the user confirms.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

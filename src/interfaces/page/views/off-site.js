@@ -1,4 +1,5 @@
-// The card on Home that says what has no copy in another house, and asks for the zone of a storage machine that has none.
+// The card on Home that says what has no copy in another house, and asks for a zone name if this is a storage machine
+// without one.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { Act } from '../parts/act.js'

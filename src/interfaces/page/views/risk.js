@@ -126,7 +126,7 @@ function sourceText(fate, holders) {
 function Finding({ finding, itemsMax, isZone }) {
   const { severity, count, items, obstacles, why } = finding
   const { title, advice, link } = describeFinding(finding, isZone)
-  // An `offline` obstacle already explains an `untracked` one, so that is omitted.
+  // An `offline` obstacle already explains an `untracked` one, so `untracked` is omitted.
   const isOffline = obstacles.some(({ reason }) => reason === 'offline')
   const distinct = obstacles.filter(({ reason }) => !(isOffline && reason === 'untracked'))
   const isCut = items.length === itemsMax && count > itemsMax

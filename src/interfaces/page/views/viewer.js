@@ -101,7 +101,8 @@ function Versions({ name, file, entry, old, show, mayRestore }) {
     say(`${entry.name} was restored to the version of ${momentText(at)}`)
   }
   const real = changes.filter(({ suspect }) => !suspect)
-  // Hide a version from before a rename if another file then had this path: a restore would bring back that file.
+  // Hide a version from before a rename if a different file had the current path at that time: a restore would bring
+  // back the wrong file.
   const isRestorable = (one) => one.path === file || !real.find(({ path, at }) => path === file && at <= one.at)?.cid
   const restorable = real.filter((one) => one.cid !== null && isRestorable(one))
   // List the current version first, even if a version that lost a conflict is newer.

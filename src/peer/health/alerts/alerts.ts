@@ -1,5 +1,5 @@
-// Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent, so that a
-// restart neither repeats nor loses one.
+// Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent,
+// so that a restart does not announce a problem again or lose queued alerts.
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { CheckResult } from '../../../api/peer.ts'
@@ -47,14 +47,14 @@ const state = row('alerts', {
 type State = TypeOf<typeof state>
 const states = message(state, { refuse: refuseStored })
 
-/** Problems of these kinds are listed only after a delay of their own, so their alerts are sent at once. */
+/** Alerts of these kinds are sent at once, because most such problems are listed only after a delay of their own. */
 const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', 'lost']
 
 export class Alerts {
   readonly workers: readonly Worker[]
   readonly #deps: AlertsDeps
   readonly #row: StoredRow<State>
-  /** By the ID of the problem. `alert` announced its beginning. */
+  /** The alert state of each problem, by problem ID. `alert` is the one that announced the problem. */
   readonly #incidents = new Map<string, Incident & { alert?: Alert | undefined }>()
   readonly #url: Outbox
   readonly #desktop: Outbox
@@ -129,7 +129,7 @@ export class Alerts {
     for (const outbox of [this.#url, this.#desktop]) outbox.wake()
   }
 
-  /** For `doctor`: channels that fail. */
+  /** The `doctor` checks that report failing requests to `alerts.url` and `alerts.heartbeat`. */
   checks(): CheckResult[] {
     const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
     return Object.entries(failures).flatMap(([key, why]) =>

@@ -20,7 +20,10 @@ export function realAlertPorts({ hasDesktop }: { hasDesktop: boolean }): AlertPo
   }
 }
 
-/** Redirects are not followed, since they would pass a secret on. The body of the answer is not read. */
+/**
+ * Redirects are not followed, since the request may contain a secret that another server must not get. The body of the
+ * answer is not read.
+ */
 async function send(url: string, { method, headers, body }: Request, signal: AbortSignal | undefined): Promise<void> {
   const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http')
   const options = {
@@ -71,7 +74,8 @@ export function notifierOf(
     return { program, args: ['-NoProfile', '-NonInteractive', '-Command', balloon], env }
   }
   if (system === 'darwin') {
-    // A notification is dropped silently until Script Editor may show them. A dialog needs no permission, and reports that it was seen.
+    // macOS silently drops notifications unless the user has allowed them for Script Editor. A dialog needs no
+    // permission, and reports whether it was dismissed, so only "resolved" alerts use a notification.
     const show =
       alert.event === 'end'
         ? 'display notification (item 2 of argv) with title (item 1 of argv)'

@@ -1,13 +1,14 @@
-// Decides when a problem is announced and when it is reported as resolved. Each happens once, after the state has been
-// stable for a while. A recurring problem must stay absent longer each time to count as resolved. Pure.
+// Decides when a problem is announced and when it is reported as resolved. An incident is the alert state of one
+// problem. Each alert is sent once, usually after the state has been stable for a while. A recurring problem must stay
+// absent longer each time to count as resolved. Pure.
 import { alertLimits } from '../problems/limits.ts'
 
 export interface Incident {
   /** `pending`: not announced yet. `clearing`: announced, but no longer listed. `closed`: kept in case it recurs. */
   state: 'pending' | 'open' | 'clearing' | 'closed'
-  /** Monotonic time at which it entered that state. */
+  /** Monotonic time at which the incident entered `state`. */
   sinceMs: number
-  /** How often it has been resolved lately. */
+  /** How often the problem has been resolved. The count is forgotten after `rememberedMs` without a recurrence. */
   repeats: number
 }
 
@@ -19,7 +20,7 @@ export interface Moment {
 }
 
 export interface Step {
-  /** Undefined: forget it. */
+  /** The updated incident, or undefined if the caller should delete it. */
   incident: Incident | undefined
   event?: 'begin' | 'end'
   /** When to call `nextStep` again, unless the list of problems changes first. */

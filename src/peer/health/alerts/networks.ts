@@ -1,5 +1,5 @@
-// Lists the networks that this machine is connected to, so that a laptop can recognize its home network. Many networks
-// use the same addresses, so on Linux the router's hardware address is included.
+// Lists the networks that this machine is connected to, so that a laptop can recognize its usual local network. Many
+// networks use the same addresses, so on Linux the router's hardware address is included.
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { platform } from '../../../base/platform.ts'
@@ -14,7 +14,7 @@ export function networks(): string[] {
       }),
     )
   } catch {
-    // Some sandboxes refuse to list them.
+    // Some sandboxes refuse to list the network interfaces.
     return []
   }
 }

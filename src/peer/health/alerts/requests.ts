@@ -1,5 +1,5 @@
-// The HTTP request for an alert, in the format of the service that receives it. Names that users chose stay text: they mention
-// nobody, and become neither links nor markup. Pure.
+// The HTTP request for an alert, in the format of the service that receives it. Names that users chose are escaped for
+// chat services, so that they cause no @-mentions and are not read as markup. Pure.
 import type { AlertFormat } from '../../home/config-alerts.ts'
 import type { Alert } from '../../node/observer.ts'
 

@@ -4,7 +4,10 @@ import { sentenceOf } from '../../../base/errors.ts'
 import { readCertificate, type TlsSettings } from '../../home/certificate.ts'
 import { failedCheck, passedCheck } from '../safety.ts'
 
-/** Automatic renewal happens when about a third of the validity is left, so with a tenth left it has failed. */
+/**
+ * Automatic renewal happens when about a third of the validity is left, so the check assumes that renewal has failed
+ * when only this fraction is left.
+ */
 const latePart = 0.1
 
 /** Undefined if none is configured. */

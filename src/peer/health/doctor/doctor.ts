@@ -18,7 +18,7 @@ import { freeText } from '../problems/list.ts'
 import type { Problem } from '../problems/problem.ts'
 import { failedCheck, passedCheck, type SafetyFacts } from '../safety.ts'
 
-/** What a running peer knows beyond its disk. */
+/** The facts that are available only while a peer is running. */
 export interface OnlineFacts extends SafetyFacts {
   reach: Reach
   /** How far the clocks of other peers are ahead of ours; empty if none has reported its time. */
@@ -67,7 +67,10 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
   'mass-change': 'folders',
 }
 
-/** The problems, and then the checks of the setup. A check that passes is left out if a problem contradicts it. */
+/**
+ * Lists the problems as failed checks, together with the checks of the setup. A check that passes is left out if a
+ * problem contradicts it.
+ */
 export function diagnose(facts: Facts): CheckResult[] {
   const nameOf = ({ kind, folder }: Problem): string =>
     kind === 'space' && folder === undefined ? 'disk' : (checkNames[kind] ?? kind)

@@ -23,7 +23,10 @@ export interface RendezvousFacts {
     peer: PeerId
     name: string
     addresses: readonly string[]
-    /** Other members reach it, or it is in another zone, so it is not merely a laptop asleep in this house. */
+    /**
+     * True if other members reach this member, or if it is in another zone. It is then not merely a laptop asleep in
+     * this house.
+     */
     isElsewhere: boolean
   }[]
 }

@@ -74,12 +74,12 @@ export interface UnsharedFiles {
   folder: string
   files: number
   paths: readonly string[]
-  /** Some of them have content that exists nowhere else. */
+  /** True if some of these files have content that exists nowhere else. */
   isStranded: boolean
   why?: string | undefined
 }
 
-/** A machine that kept the only off-site copy. */
+/** A machine that has stopped keeping the only off-site copy. `site` is the zone that it was in. */
 export interface Lapse {
   peer: PeerId
   name: string
@@ -87,7 +87,10 @@ export interface Lapse {
   how: 'left' | 'noSpace' | 'moved'
 }
 
-/** Nobody could open a private folder after a loss. The folder is named only if this machine reads it. */
+/**
+ * Details of a private folder that nobody could decrypt after the loss of a machine or zone. The folder is named only
+ * if this machine reads it.
+ */
 interface MissingKey {
   loss: 'machine' | 'zone'
   /** A machine that reads the folder, if this one does not. */

@@ -1,5 +1,4 @@
-// Classifies the copies of one open folder, from the verdict of the safety model and the status of its directory.
-// list.ts turns that into findings.
+// Classifies the copies of one open folder, from its replication status. list.ts turns the result into findings.
 import type { LostFiles, Replication } from '../../../api/pins.ts'
 import type { DiskStatus } from '../../../folders/types.ts'
 
@@ -16,7 +15,7 @@ export interface FolderCopies {
   why?: string | undefined
   cause?: Replication['cause']
   isPrivate?: boolean
-  /** Another machine has made it private, and this one cannot share its changes before it has the keys. */
+  /** Another machine has made the folder private, and this machine cannot share changes until it gets the keys. */
   awaitsKeys?: boolean
   lost?: LostFiles | undefined
   /** The number of earlier versions that no online machine has. */
@@ -24,7 +23,7 @@ export interface FolderCopies {
   /** This machine keeps no copy that counts: the folder is lean or partial here, or has no directory. */
   isSparse?: boolean
   hasDirectory?: boolean
-  /** It is plain, and all other machines with space are storage machines. */
+  /** The folder is plain, and of the several machines that offer space, at most one is not a storage machine. */
   hasOnlyStorage?: boolean
   /** The status of the folder's directory. Files there that have not been added to the folder have no copies. */
   disk?: Pick<DiskStatus, 'state' | 'why' | 'failure' | 'problems' | 'pending' | 'localChanges' | 'held'>

@@ -31,7 +31,10 @@ export function findingsOf(facts: SafetyFacts): Finding[] {
   return all.sort((a, b) => rankOf(a) - rankOf(b))
 }
 
-/** True if some absent machines may have the files, and all of those are sleepers that are merely asleep. */
+/**
+ * True if some absent machines may have the files, and all of those are sleepers that have not been offline for too
+ * long.
+ */
 export function isOnSleepers({ away }: LostFiles, { sleepers = [] }: SafetyFacts): boolean {
   return away.length > 0 && away.every((peer) => sleepers.includes(peer))
 }
@@ -83,7 +86,7 @@ function ofFolder(copies: FolderCopies, { machines, isStorerAway }: SafetyFacts)
   return cause ? [{ cause, folder, copies }] : []
 }
 
-/** Pins, and folders that are not open here. */
+/** The findings about the copies of pins, and of folders that are not open here. */
 function* ofPins({ replicas, waiting }: SafetyFacts): Generator<Finding> {
   if (!replicas || !waiting) return
   const { reasons } = waiting

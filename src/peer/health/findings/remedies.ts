@@ -1,5 +1,5 @@
-// What removes the cause of a finding, as data and as a sentence. The simulator follows the data, and checks that the finding ends.
-// A finding that ends by itself has no remedy. Pure.
+// The remedies for findings, each as a typed action and as a sentence. The simulator carries out the action, and checks
+// that the finding ends. Most notes, and most findings that end by themselves, have no remedy. Pure.
 import type { Remedy } from '../../../api/findings.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'
 import { shellWord } from '../../../base/shell-word.ts'

@@ -150,7 +150,10 @@ type KeyFinding = Finding<'kitOutdated' | 'keyUnprinted'>
 const lostPlace = ({ loss, reader }: KeyFinding): string =>
   loss === 'zone' ? 'this house' : (reader?.name ?? 'this machine')
 
-/** Names all folders that the same loss would make unreadable: `docs, photos and 2 other private folders`. */
+/**
+ * Describes the folders that the same loss would make unreadable, naming up to three: `docs, photos and 2 other private
+ * folders`.
+ */
 function keylessFolders(finding: KeyFinding, context: Context): string {
   const all = alike(finding, context).filter((one) => finding.loss === 'zone' || lostPlace(one) === lostPlace(finding))
   const names = all.flatMap(({ folder }) => folder ?? []).slice(0, 3)

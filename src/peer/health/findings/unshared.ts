@@ -1,5 +1,5 @@
-// The findings about files in a directory or mount that have not been added to their folder, and so have no copy. They
-// need no other machine, so `wait` and the monitor can compute them often. Pure.
+// The findings about files in a directory or mount that have not been added to their folder, and so have no copy.
+// Computing them queries no other machine, so `wait` and the monitor can do it often. Pure.
 import type { MountInfo } from '../../../api/mounts.ts'
 import { leavesFileBehind } from '../../../folders/disk/reports.ts'
 import type { Finding } from './causes.ts'
@@ -27,7 +27,8 @@ export function diskFindings(folder: string, disk: NonNullable<FolderCopies['dis
   if (state === 'paused') found.push({ cause: 'paused', folder, why })
   if (failure !== undefined) found.push({ cause: 'failing', folder, why: failure })
   if (held) {
-    // A file that only looks damaged, or that others have deleted or replaced, has its copy.
+    // A file that only looks damaged, or that others have deleted or replaced, is not at risk: its content was shared
+    // before.
     const isStranded = held.reasons.some(({ reason }) => reason === 'different' || reason === 'rolledBack')
     found.push({ cause: 'held', folder, files: held.files, paths: pathsOf(held.paths), isStranded })
   }

@@ -46,7 +46,7 @@ export function findingInfos(facts: SafetyFacts): FindingInfo[] {
   })
 }
 
-/** The caveats that are appended to a good verdict: the first note of each folder. */
+/** The caveats that are appended to a good verdict: up to `notesMost` notes, and at most one per folder. */
 function notesText(context: Context): string {
   const notes = context.findings.filter((one) => levelOf(one) === 'note')
   const groups = Map.groupBy(notes, (one) => one.folder ?? one)

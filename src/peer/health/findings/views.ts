@@ -9,7 +9,10 @@ import type { Cause, Finding } from './causes.ts'
 import { doubts, incompleteLockText, lostCatalogText, unmetText } from './sentences.ts'
 
 interface View<C extends Cause> {
-  /** Absent if the peer cannot resolve the finding by working. `wait` then returns the finding with its result. */
+  /**
+   * Turns the finding into a reason for `wait` to continue or fail. If omitted, the finding itself does not hold up
+   * `wait`.
+   */
   wait?: (finding: Finding<C>) => WaitReason
   /** The finding's entry in the risk report. With `isLocal`, it applies only if this machine is assumed to be lost. */
   risk?: (finding: Finding<C>) => RiskFinding | undefined

@@ -1,4 +1,5 @@
-// Whether this machine runs on a battery of its own. That of a mouse or an uninterruptible power supply does not count.
+// Whether this machine has a built-in battery. The battery of a mouse or an uninterruptible power supply does not
+// count.
 import { execFile } from 'node:child_process'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'

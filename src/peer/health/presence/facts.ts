@@ -1,5 +1,5 @@
-// Gathers what the advice on `presence` rests on: whether the operating system reports a battery, and the uptime that this peer has
-// noted. It works without a running peer.
+// Gathers the facts for the advice on `presence`: whether the operating system reports a battery, and the uptime that
+// this peer has recorded. It works without a running peer.
 
 import type { Store } from '../../../content/store/open.ts'
 import { type Uptime, uptimeIn, uptimeTable } from '../../node/uptime.ts'

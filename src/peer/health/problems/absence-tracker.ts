@@ -20,7 +20,10 @@ import { problemLimits, soon } from './limits.ts'
 export interface Observation {
   monotonicMs: number
   nowMs: number
-  /** The monotonic time at which this observation was due. A much later one means that this machine has slept. */
+  /**
+   * The monotonic time at which this observation was due. If it is made much later, this machine is assumed to have
+   * slept, unless it is always on.
+   */
   dueMs: number
   settings: AbsenceSettings
   others: readonly (Pick<Member, 'peer' | 'liveness' | 'presence' | 'addresses'> & { isProven: boolean })[]
@@ -30,11 +33,11 @@ export interface Observation {
 export interface LookoutState {
   absences: readonly (Absence & { peer: PeerId })[]
   isolatedMs: number
-  /** The networks from which the others were last reached. */
+  /** The networks from which this machine last reached other members. */
   networks: readonly string[]
 }
 
-/** `gone`: the member's liveness is `dead`, and this machine would reach it if it were on. */
+/** `gone`: the member's liveness is `dead`, and this machine should be able to reach that member if it were running. */
 type Sight = 'here' | 'gone' | 'unknown'
 
 function settleMsFor({ presence }: Pick<Member, 'presence'>, settings: AbsenceSettings): number {
@@ -159,8 +162,8 @@ export class AbsenceTracker {
   }
 
   /**
-   * Remembers the networks from which the others are reached. Only a newly connected member can establish a different
-   * network: an older connection may be a stale one from the previous network.
+   * Remembers the networks from which other members are reached. Only a newly connected member can establish a
+   * different network: an older connection may be a stale one from the previous network.
    */
   #noteNetworks({ networks, others }: Observation, here: Observation['others']): void {
     const hasFixed = others.some(({ presence }) => presence !== 'sometimes')

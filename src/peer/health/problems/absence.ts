@@ -1,5 +1,5 @@
 // Computes how long a member has been absent, counting only time when this machine could have noticed it. Pure.
-// That time is summed over sleeps and restarts, and never depends on the wall clock.
+// That time is summed over sleeps and restarts, and is measured on the monotonic clock.
 import { BlockList, isIPv6 } from 'node:net'
 import type { Presence } from '../../../core/member.ts'
 import type { Config } from '../../home/config.ts'
@@ -63,7 +63,7 @@ const routerOf = (network: string): string | undefined => network.split('/')[2]
 
 /**
  * This machine's networks that contain one of another machine's `multiaddrs`. An address that both machines have is
- * ignored, since it belongs to a bridge or VPN.
+ * ignored, since it probably belongs to a bridge or VPN.
  */
 export function sharedNetworks(networks: readonly string[], multiaddrs: readonly string[]): string[] {
   const own = new Set(networks.map(addressOf))
@@ -77,7 +77,7 @@ export function lasting(networks: readonly string[]): string[] {
   return v4.length > 0 ? v4 : [...networks]
 }
 
-/** True if this machine is in all the networks from which it last reached the others. */
+/** True if this machine is in all the networks from which it last reached other members. */
 export function isInNetworks(usual: readonly string[], networks: readonly string[]): boolean {
   const isSame = (a: string, b: string): boolean =>
     contains(a, addressOf(b)) && (routerOf(a) ?? routerOf(b)) === (routerOf(b) ?? routerOf(a))

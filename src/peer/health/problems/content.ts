@@ -21,10 +21,10 @@ export interface Lack {
 }
 
 export interface Patience {
-  /** For how long a machine may be gone. */
+  /** How long a machine may be offline before that is a problem. */
   allowedMs(peer: PeerId): number
   lostMs: number
-  /** For how long a private folder may be without a printed key, as it is while a household is being set up. */
+  /** How long a private folder may have no printed recovery kit or key. This leaves time to finish the setup. */
   keylessMs: number
 }
 
@@ -32,7 +32,7 @@ type Found = Pick<Lack, 'problem' | 'allowedMs'>
 
 export const isDue = ({ lastedMs, allowedMs }: Lack): boolean => lastedMs >= allowedMs
 
-/** The time until the next lack of copies becomes a problem. */
+/** The time until the next confirmed lack becomes a problem. */
 export function dueInMs(lacks: readonly Lack[]): number {
   return Math.min(...lacks.flatMap((lack) => (lack.isConfirmed && !isDue(lack) ? lack.allowedMs - lack.lastedMs : [])))
 }

@@ -1,6 +1,6 @@
-// Checks the copies of all content in the background. A check queries every member, so it runs only shortly after a
-// member connects or disconnects, at growing intervals while something lacks copies, and otherwise once an hour unless
-// the cluster is idle.
+// Checks the copies of all content in the background. A check queries every member, so checks are rare: shortly after
+// an event such as a member's disconnection or a new problem, at growing intervals while some content has too few
+// copies, and otherwise once an hour unless the cluster is idle.
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -12,9 +12,11 @@ interface CopiesWatchDeps {
   clock: Clock
   config: () => Config
   members: () => number
-  /** The time until a lack of copies becomes a problem. It is checked once more shortly before. */
+  /** The time until the next finding has lasted long enough to be a problem. One more check runs shortly before. */
   dueInMs: () => number
-  /** True if all content has its copies, or if nothing can be learned until a member connects. */
+  /**
+   * Runs one check. Returns true if all content has its copies, or if nothing can be learned until a member connects.
+   */
   check: (signal: AbortSignal) => Promise<boolean>
 }
 

@@ -1,4 +1,5 @@
-// Gathers what this machine knows about its own membership, folders and disks. It reads memory and the free space of the disks.
+// Gathers what this machine knows about its own membership, folders and disks. list.ts turns this evidence into
+// problems.
 
 import { type Abortable, abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'

@@ -22,7 +22,7 @@ export class ReportExchange extends WakeableWorker {
   readonly #deps: ExchangeDeps
   /** Grows when this machine's problems change. */
   #version = 0
-  /** For each connected member: the `#version` that it has received, or when to try again. */
+  /** The result of the last attempt for each member: the `#version` that need not be sent again, or when to retry. */
   readonly #sent = new Map<PeerId, { version?: number; failures: number; dueMs: number }>()
   /**
    * When to check again for members to report to. Gossip may announce a member's return before it has proven its

@@ -1,4 +1,5 @@
-// What the monitor stores, and what members tell each other about their problems. docs/internals/formats.md describes both.
+// The formats of the health monitor's stored state, and of the problem reports that members exchange.
+// docs/internals/formats.md describes both.
 import { type ProblemKind, problemKinds } from '../../../api/alerts.ts'
 import { limits } from '../../../core/limits.ts'
 import {
@@ -16,7 +17,10 @@ import {
 import { NodeError } from '../../home/errors.ts'
 import { problemLimits } from './limits.ts'
 
-/** A time or duration. Encoding rounds and clamps it, since clocks return fractions, and a wrong clock any value. */
+/**
+ * A time or duration. Encoding rounds and clamps it, since clocks return fractions, and a wrong clock may return any
+ * value.
+ */
 export const milliseconds: Shape<number> = {
   pack: (value) => Math.min(Math.max(0, Math.ceil(value)), Number.MAX_SAFE_INTEGER),
   read(value, refuse) {
@@ -45,7 +49,7 @@ const report = row('report', {
 })
 export type Report = TypeOf<typeof report>
 
-/** Both the request and the answer. */
+/** The encoding of a report. A request and its response each carry one. */
 export const reports = message(report, {
   bytesMax: 1024 * 1024,
   refuse: (what) => new NodeError('REQUEST_INVALID', `a member sent ${what}`),

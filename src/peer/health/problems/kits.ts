@@ -1,5 +1,5 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
-// one is an event, since a thief may have done it. Neither names a folder.
+// one is an event, since a thief may have done it. The texts name no folder.
 import { may } from '../../../core/rights.ts'
 import { kitIdOf } from '../../../network/rights/kits.ts'
 import { awaitedHere, goneFrom } from '../../node/kits.ts'
@@ -21,7 +21,8 @@ export function kitProblems({ components, machines }: Online): Problem[] {
 
 /**
  * One event for each time that a kit was made, confirmed or revoked, the oldest first.
- * `isLast`: status shows it, because nothing has happened to the kit since, and it is not this machine's own new kit.
+ * `isLast`: the event is the latest for its kit, and is not the creation of a kit on this machine. `status` shows only
+ * those events.
  */
 export function kitEvents({ components, machines }: Online): (Problem & { isLast: boolean })[] {
   const { ledger, members } = components

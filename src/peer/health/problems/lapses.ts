@@ -1,5 +1,6 @@
-// Finds protections that have ended without an admin's request: the only off-site copy, access keys and kits. The
-// current state of a cluster does not show that it once had a second zone, so each machine stores that itself.
+// Finds lapses: an only off-site copy that has ended without an admin's request, access keys that have stopped working,
+// and missing or outdated recovery kits. The current state of a cluster does not show that it once had a second zone,
+// so each machine stores which machines kept the off-site copies (the keepers).
 import type { Abortable } from '../../../base/abort.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -23,7 +24,7 @@ const keeper = row('keeper', { peer: peerId, name: words, site: words, incarnati
 const keepers = message(list('keepers', keeper, limits.membersMax), { refuse: refuseStored })
 /**
  * The value of a dismissal record: an incarnation, the counter in a member's claim. The dismissal applies only if the
- * machine last offered space with a lower one, so a machine that returns and stops again is reported again.
+ * machine last offered space with a lower incarnation, so a machine that returns and stops again is reported again.
  */
 const incarnations = message(count('incarnation'), { refuse: refuseStored })
 const dismissalKey = (peer: PeerId): string => `dismissed/${lapseId(peer)}`
@@ -76,7 +77,10 @@ export class Lapses {
     ]
   }
 
-  /** Dismisses an ended off-site copy for the cluster. Throws REQUEST_INVALID for other problems, and write errors. */
+  /**
+   * Dismisses the problem of an ended off-site copy on all machines. Throws REQUEST_INVALID for any other `id`, and
+   * also throws if the dismissal cannot be written.
+   */
   async dismiss(online: Online, id: string, options: Abortable): Promise<void> {
     const { members, records } = online.components
     this.observe(online)

@@ -1,4 +1,4 @@
-// The times and limits of problems and alerts. `soon` shortens the delays for a user who has set `alerts.after` to less.
+// The times and limits of problems and alerts. `soon` caps a delay at the setting `alerts.after`.
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
 const dayMs = 24 * hourMs
@@ -19,9 +19,12 @@ export const problemLimits = {
   folderLookFactor: 20,
   /** A check waits this long to read one folder's mass changes and history. */
   measureMs: 60_000,
-  /** After a start or sleep, connections get this long to come back before anybody counts as gone. */
+  /** After a start or sleep, connections get this long to come back before a member counts as absent. */
   settleMs: 30_000,
-  /** For this long after a start or sleep, a member's `alive` state may be an assumption, so it needs a proof too. */
+  /**
+   * For this long after a start or sleep, a member's `alive` state may be an assumption, so it counts as online only if
+   * it has also proven its membership.
+   */
   assumedAliveMs: minuteMs,
   /** After a start, folders and disks get this long to report their faults again before a problem counts as over. */
   startMs: 10_000,
@@ -29,15 +32,18 @@ export const problemLimits = {
   copiesFirstMs: 15_000,
   /** The longest interval between two checks of copies. */
   copiesMostMs: hourMs,
-  /** Content may lack copies for this long before that is a problem. */
+  /** Content may have too few copies for this long before that is a problem. */
   lackingMs: dayMs,
-  /** Unreadable content that no absent machine could have is a problem after this long. Copies may be in transit. */
+  /**
+   * Unreadable content that no absent machine could have is a problem after this long. The delay allows for copies in
+   * transit.
+   */
   lostMs: minuteMs,
   /** Damaged blocks are reported until no further damage has been found for this long. */
   rotMs: 7 * dayMs,
-  /** `status` shows a notice for this long. */
+  /** `status` shows a one-time event, such as a revoked kit, for this long. */
   noticeMs: 7 * dayMs,
-  /** A disk will soon be full if it would be within this time. */
+  /** A disk is reported if, at the recent rate, it will be full within this time. */
   fullSoonMs: 14 * dayMs,
   /**
    * How often the monitor saves its counters, and so how much counted time a crash can lose: `saveWatchedMs` while an
@@ -48,7 +54,7 @@ export const problemLimits = {
   /** The most problems in a report to another member, and the most content problems that are tracked. */
   problemsMax: 100,
   sentenceCharactersMax: 1_000,
-  /** After failures, a member is asked for its problems at intervals between these. */
+  /** The shortest and longest delay before a failed exchange of problem reports is retried. */
   askAgain: { firstMs: 2_000, mostMs: hourMs },
 } as const
 
@@ -72,7 +78,10 @@ export const alertLimits = {
   /** An alert is shown again at this interval while nobody is at the desktop. */
   unseenMs: 2 * minuteMs,
   retry: { firstMs: 1_000, mostMs: 10 * minuteMs },
-  /** For each channel: how often an alert is tried (for the URL three days), and how many may wait before the oldest is dropped. */
+  /**
+   * For each channel: how often an alert is tried (which for the URL takes three days), and how many alerts may wait
+   * before the oldest is dropped.
+   */
   url: { triesMax: 440, waitingMax: 200 },
   desktop: { triesMax: 8, waitingMax: 5 },
 } as const

@@ -25,15 +25,15 @@ export interface Evidence {
   /** The other members. */
   machines: readonly MachineEvidence[]
   voting?: Voting | undefined
-  /** For how long this machine has run without any other, on a network where it does not expect one. */
+  /** How long this machine has run outside its usual network without reaching another member. */
   isolatedMs: number
   folders: readonly FolderEvidence[]
   /** Folders that should be open here, and why they are not. */
   unopened?: readonly (FolderName & { id: string; why: string })[] | undefined
   hasIncompleteLocks?: boolean | undefined
-  /** Pins and folders of which this machine keeps copies without a record. */
+  /** Pins and folders of which this machine keeps copies although the cluster has no record of them. */
   orphans?: readonly { sizeBytes: number }[] | undefined
-  /** Content that has lacked copies for too long (content.ts). */
+  /** The problems that come from lasting findings, such as too few copies (content.ts). */
   content: readonly Problem[]
   /** Kits that wait for this machine's confirmation. */
   kits?: readonly Problem[] | undefined
@@ -42,7 +42,7 @@ export interface Evidence {
   /** Added disks that are missing, have failed or take no writes. */
   failedDisks?: readonly Pick<DiskStatus, 'path' | 'state' | 'why'>[] | undefined
   capacity?: { heldBytes: number; bytes: number } | undefined
-  /** Blocks that were found damaged or missing lately. */
+  /** The number of blocks that were found damaged or missing lately. */
   rotten: number
   hasLostCatalog: boolean
   certificate?: CheckResult | undefined
@@ -53,7 +53,7 @@ export interface Evidence {
 export interface MachineEvidence extends Pick<Member, 'peer' | 'presence' | 'trouble'> {
   /** The machine's name, or its ID if the name is missing or not unique. */
   name: string
-  /** For how long it has been seen to be gone, and how long ago it was last seen. */
+  /** How long the machine has been absent, counting only time when a member could observe that. */
   watchedMs: number
   seenAgoMs: number | undefined
   /** The machine's own problems, as it last reported them. */
@@ -62,23 +62,23 @@ export interface MachineEvidence extends Pick<Member, 'peer' | 'presence' | 'tro
 
 export interface FolderEvidence extends FolderName {
   id: string
-  /** Why it has paused itself, and why its changes are not read. */
+  /** `pause`: why the folder has paused itself. `failure`: why its local changes cannot be recorded. */
   pause?: string | undefined
   failure?: string | undefined
-  /** Files whose content changed although their size and times did not. */
+  /** The number of files whose content changed although their size and times did not. */
   suspects: number
-  /** Files on the disk have no copy, because they wait for a decision or cannot be read. */
+  /** Why some files in the folder's directory have no copy, if there are any. */
   stranded?: 'held' | 'unshareable' | undefined
   massChanges: readonly (Trouble & { snapshot: string })[]
   shortage?: Trouble | undefined
-  /** Why some members cannot open it. */
+  /** Why some members cannot open the folder. */
   outdated?: Trouble | undefined
 }
 
 export interface DiskEvidence extends DiskSpace {
-  /** Undefined for the added disks together. */
+  /** The home directory, or undefined for the combined space of the added disks. */
   path: string | undefined
-  /** When it will be full at the recent rate. */
+  /** The time until the disk is full at the recent rate. */
   fullInMs?: number | undefined
 }
 
@@ -120,7 +120,7 @@ function exclusions({ exclusion, machines }: Evidence): Problem[] {
         ]
       : [],
   )
-  // A machine that is excluded has the same trouble with every other.
+  // An excluded machine gets the same message for every other member, so list each message once.
   return Array.from(Map.groupBy(all, ({ what }) => what).values(), ([first]) => first!)
 }
 

@@ -1,6 +1,6 @@
 // Keeps the list of problems current, along with the history that it needs: how long members have been absent, which
-// content lacks copies, and what other members have reported. It checks on events and at deadlines, and passes each
-// list to the alerts.
+// content has too few copies, and what other members have reported. It checks on events and at deadlines, and passes
+// each list to the alerts.
 import type { Abortable } from '../../../base/abort.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
 import type { Member } from '../../../core/member.ts'
@@ -122,7 +122,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     return reports.encode(this.#report())
   }
 
-  /** `potluck verify` has read every block, and found no damage. */
+  /** Ends the problem of damaged blocks. Called when `potluck verify` has read every block and found no damage. */
   verified(): void {
     this.#rot = emptyState.rot
     this.#wake()
@@ -135,13 +135,18 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.wake()
   }
 
-  /** For each other member, the wall time at which any member last saw it. */
+  /**
+   * For each other member, the wall time at which it was last seen, by this machine or by a member that reported it.
+   */
   lastSeen(): ReadonlyMap<PeerId, number | undefined> {
     this.#observe()
     return new Map(this.#tracker.state.absences.map(({ peer, seenAtMs }) => [peer, seenAtMs]))
   }
 
-  /** The current facts of the safety model. Queries every online member. */
+  /**
+   * Gathers the facts from which findings are computed, and updates the problems about content. Queries every online
+   * member.
+   */
   async safety(online: Online, options: Abortable): Promise<SafetyFacts> {
     const { store, config } = this.#deps
     const own = { hasLostCatalog: store.hasLostCatalog, except: config()['offsite.except'] }
@@ -338,7 +343,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
 
   /** Changes when the state must be saved at once. */
   get #signature(): string {
-    // Short-lived lacks do not force a save, since every new file lacks copies for a moment.
+    // Short-lived findings do not force a save, since every new file has too few copies for a moment.
     const lacks = this.#lacks.flatMap(({ problem, lastedMs }) => (lastedMs > problemLimits.saveMs ? problem.id : []))
     return JSON.stringify([this.#tracker.signature, lacks, this.#rot.blocks > 0, [...this.#listed]])
   }

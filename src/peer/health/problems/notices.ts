@@ -1,5 +1,5 @@
-// One-time events that the user should know about. Each raises one alert and is shown by `status` for a week. The week
-// starts when this machine first sees the event, because its author could backdate it.
+// One-time events that the user should know about. Each raises one alert and may be shown by `status` for up to a week.
+// The week starts when this machine first sees the event, because its author could backdate it.
 import { list, message, row } from '../../../core/shapes.ts'
 import { milliseconds, refuseStored, words } from './formats.ts'
 import { problemLimits } from './limits.ts'

@@ -41,7 +41,10 @@ export function inFolder(
 
 export const seeStatus = "'potluck status' has the details and says what to do"
 
-/** The problem without anything that must stay on this machine, except its ID. */
+/**
+ * The problem for alerts and other members, without names of files or private folders. Its ID is left unchanged, and
+ * may still contain a folder's name.
+ */
 export function forOutside({ id, kind, peer, folder, isPrivate, outside, what, mend }: Problem): Problem {
   return { id, kind, peer, folder: isPrivate ? undefined : folder, ...(outside ?? { what, mend }) }
 }

@@ -6,7 +6,9 @@ import type { PeerId } from '../../../core/peer.ts'
 import { distinct, type Exposure, type Level, levels, proven, type Scenario } from './exposure.ts'
 import { riskLimits } from './limits.ts'
 
-/** Whether a current copy of a record survives. `copies` lists the members that have just sent the record. */
+/**
+ * Whether a current copy of a record survives. `copies` lists the members that returned the record during this check.
+ */
 export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silent }: Scenario): Exposure {
   if (copies.some(({ peer, isCurrent }) => isCurrent && !targets.has(peer))) return proven
   const obstacles = [...silent].flatMap((peerId): Obstacle[] =>

@@ -34,7 +34,7 @@ export async function* recordsBelow(records: Records, prefix: string, check: Che
   }
 }
 
-/** Undefined for a record that is in the trash or has ended. */
+/** The pin or group that a record describes; undefined if it is in the trash or no longer wanted. */
 export function wantedPin(record: Found): Pin | undefined {
   const pin = pinOf(record)
   return pin && isWanted(pin) ? pin : undefined

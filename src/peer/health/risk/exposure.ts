@@ -1,11 +1,12 @@
-// Whether a group or pin survives the loss of given machines, and what is in the way. Pure.
-// Only a proof from another machine that answers makes something `proven`; missing evidence makes it `unknown`.
+// Computes the exposure of a group or pin: whether it survives the loss of given machines, and which obstacles prevent
+// a proven copy elsewhere. Content on those machines is `proven` only if a surviving machine answers and has proven its
+// copy; missing evidence makes it `unknown`. Pure.
 
 import type { PlaceInfo } from '../../../api/pins.ts'
 import type { Obstacle } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
 
-/** In rising order of danger. Content that the lost machines have no part of also counts as `proven`. */
+/** In rising order of danger. Content that the lost machines do not store also counts as `proven`. */
 export const levels = { proven: 0, unknown: 1, loss: 2 } as const
 export type Level = (typeof levels)[keyof typeof levels]
 
@@ -15,21 +16,21 @@ export interface Exposure {
 }
 
 export interface Scenario {
-  /** The machines that die together. */
+  /** The machines that are assumed to be lost together. */
   targets: ReadonlySet<PeerId>
   /** Members that did not answer during this check, although they may not have been declared dead yet. */
   silent: ReadonlySet<PeerId>
-  /** All other members, if none of them is online. No report is needed then: nothing is being copied. */
+  /** The surviving members; set only if all of them are offline. They then explain a missing coordinator's report. */
   offline?: readonly PeerId[] | undefined
 }
 
 /** What is known about the copies of a group or whole pin. */
 export interface CopyEvidence {
-  /** Undefined without a coordinator's report on the current revision. */
+  /** The holders that the coordinator reports; undefined if it has not reported on the content's current revision. */
   holders: readonly { peer: PeerId; state: PlaceInfo['state'] }[] | undefined
   /** The coordinator has not seen the current revision yet. */
   isBehind: boolean
-  /** Machines that may have kept their own copy when they added it. Nobody audits that. */
+  /** Machines that added the content and may have kept a copy. Those copies are not audited. */
   keepers: readonly PeerId[]
   /** Other machines that may have some of its blocks. */
   involved: readonly PeerId[]
@@ -38,7 +39,7 @@ export interface CopyEvidence {
 export const proven: Exposure = { level: levels.proven, obstacles: [] }
 
 const reasons: Record<PlaceInfo['state'], Obstacle['reason']> = {
-  // Only for a holder that is silent.
+  // A holder with a proven copy is an obstacle only if it did not answer.
   held: 'offline',
   away: 'offline',
   fetching: 'copying',

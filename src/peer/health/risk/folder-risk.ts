@@ -1,5 +1,5 @@
-// What one folder would lose with a machine: the files and versions with a block that no other machine has proven.
-// The folder is walked only if some of its groups lack proof.
+// What one folder would lose with a machine or zone: the files and versions with a block that no surviving machine has
+// proven. The folder is walked only if its groups are incomplete or not all proven.
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -20,7 +20,7 @@ import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } fr
 export interface FolderCheck extends Check {
   clock: Clock
   isZone: boolean
-  /** 0 for a member that is online. */
+  /** How long a member has been offline; 0 if it is online. */
   awayMs(peer: PeerId): number
   /** True if a member runs a potluck version without groups. Folders are then replicated whole. */
   hasOutdatedMembers: boolean
@@ -92,7 +92,7 @@ async function levelOfContent(
   for (let cid = waiting.pop(); cid && worst < levels.loss; cid = waiting.pop()) {
     worst = Math.max(worst, levelOf(cid))
     if (cid.code === codecs.raw || !seen.add(cid)) continue
-    // A fetch would wait for a node that no member has.
+    // Probe first, because fetching a block that no member has would wait until the timeout.
     const isAbsent = !impliedBytes(cid) && (await replication.set.probe([cid], { signal })).absent.length > 0
     const block = isAbsent ? undefined : await state.reader.get(cid, { signal }).catch(() => signal.throwIfAborted())
     if (block) waiting.push(...linksOf(block))

@@ -1,8 +1,11 @@
 // The limits of the risk report, each with its reason. A check that exceeds its time is reported as unknown.
 export const riskLimits = {
-  /** Paths or names in one finding: enough to recognize what is affected, and the report stays small. */
+  /** The most paths or names in one finding: enough to recognize what is affected, and the report stays small. */
   itemsMax: 100,
-  /** The timeout for scanning local folders. A scan that takes longer is reading new files, not just their metadata. */
+  /**
+   * The timeout for scanning local folders. A scan that takes longer is probably reading new files, not just their
+   * metadata.
+   */
   scanMs: 20_000,
   /** The timeout for walking one folder, which may have to fetch its file list. */
   folderMs: 120_000,

@@ -9,7 +9,7 @@ import { distinct } from './exposure.ts'
 interface Loss {
   targets: ReadonlySet<PeerId>
   isSelfLost: boolean
-  /** The report is for another machine of the zone, which detects unreadable files itself. */
+  /** True if another machine of the zone requested this report. That machine detects unreadable files itself. */
   isOwnPart: boolean
 }
 

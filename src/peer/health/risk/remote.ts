@@ -1,5 +1,6 @@
 // The part of a risk report that only another machine can check: its disks, and the private folders that only it reads.
-// For a zone, each of its machines is queried. A single named machine is not: the user can run the command there.
+// For a zone, each of its machines is queried. A single named machine is not queried: the user can run the command
+// there.
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Online } from '../../node/online.ts'

@@ -1,5 +1,6 @@
 // The risk report: what would be lost if a machine or a zone were lost now. It goes through the cluster's pins, names, folders and rights, and
-// reports as unknown whatever it cannot check. It changes nothing, apart from scanning this machine's folders.
+// reports as unknown whatever it cannot check. It changes nothing, apart from sharing the pending changes in this
+// machine's folders and mounts.
 
 import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api/risk.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
@@ -32,7 +33,7 @@ import { subjectOf } from './subject.ts'
 
 type Circle = Pick<Components, 'records' | 'pins'>
 
-/** The groups of one folder. */
+/** The combined exposure of one folder's groups. */
 interface GroupSet extends Exposure {
   exposedBytes: number
   /** For each group that has blocks, the surviving machines with a proven copy. */
@@ -54,7 +55,10 @@ export interface RiskQuestion {
   hasLostCatalog: boolean
   mounts: Pick<Mounts, 'flush'>
   safety: (options: Abortable) => Promise<SafetyFacts>
-  /** The report is for another machine of the zone, which queries the zone's remaining machines itself. */
+  /**
+   * True if another machine of the zone requested this report. That machine queries the zone's remaining machines
+   * itself.
+   */
   isOwnPart?: boolean
   clock: Clock
   signal: AbortSignal
@@ -78,7 +82,8 @@ export async function riskReport(
     ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
     offline: isCutOff ? others.map(({ peer }) => peer) : undefined,
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
-    // Ask the vault about a storage machine. The unencrypted pins do not know it, and would report that it has left.
+    // Ask the vault about a storage machine. `pins` covers only plain content, and would report that machine as having
+    // left.
     awayMs: (peer) => ((ledger.roleOf(peer) === 'storage' && components.vault()?.pins) || pins).awayMs(peer),
     hasOutdatedMembers: pins.pool.upgrades.pending().length > 0,
   }
@@ -129,8 +134,9 @@ export async function riskReport(
 }
 
 /**
- * The risk to names. Also adds the definitions and heads of plain folders to `records`, except the definitions of most
- * ended folders and the heads of folders that were `replaced` by private ones.
+ * The risk to names. Also adds the definitions and heads of plain folders to `records`, but not the heads of folders
+ * that were `replaced` by private ones. The definition of a removed folder counts only if a surviving member needs it
+ * to find the private successor.
  */
 async function nameRisk(
   circle: Components,
@@ -270,7 +276,7 @@ function sourcesOf(
   }
 }
 
-/** The machines that would survive, if all of them are storage machines. */
+/** If only storage machines would survive, one obstacle for each: they keep no plain folders. */
 function onlyStorage({ members, ledger }: Components, { targets }: Check): Obstacle[] {
   const others = members.members().filter(({ peer, state }) => !targets.has(peer) && state === 'joined')
   return others.every(({ peer }) => ledger.roleOf(peer) === 'storage')
