@@ -7,7 +7,7 @@ const seeMachines = ['See the machines', to('machines')]
 const withoutReaders = {
   loss: 'No recovery kit or key would restore it.',
   access: 'Only its recovery key can restore it.',
-  unknown: 'If they are lost too, only its recovery key brings it back.',
+  unknown: 'If those readers are lost too, only a recovery key or kit brings the folder back.',
 }
 
 /** @typedef {import('../../api/risk.ts').RiskFinding} RiskFinding */

@@ -63,7 +63,7 @@ function lackOf(
   const word = name === undefined ? 'NAME' : shellWord(name)
   const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
   const mend = isNamesake
-    ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and grant its machine the private folder`
+    ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and give the machine that shared it access to the private folder`
     : usual
   // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
   const doWithout =
@@ -104,7 +104,7 @@ const explanations = (
     "make room there ('potluck doctor' shows whether the capacity is reached or a disk is full or missing), or add a machine there",
     true,
   ],
-  failing: ['a machine in another zone cannot store or verify its copy', "run 'potluck doctor' there"],
+  failing: ['a machine in another zone cannot store or prove its copy', "run 'potluck doctor' there"],
   zones: [
     'its copies go to zones that are unnamed or differ only in case',
     "give each house one zone name with 'potluck config zone NAME'",

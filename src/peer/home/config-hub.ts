@@ -17,7 +17,7 @@ export const hubKeys = {
   'relay.peers': {
     fallback: [],
     explain:
-      'in the open network, the peer IDs to and from which this hub relays content, or `all`; others get 128 KiB for each connection',
+      'in the open network, the peer IDs to and from which this hub relays content, or `all`; for other peers it relays at most 128 KiB per connection',
     parse: (value: unknown): string[] =>
       textList(value).map((text) => {
         const peer = text === 'all' ? text : readPeerId(text)

@@ -25,7 +25,7 @@ export const lockKeys = {
     atOnce: true,
     fallback: false,
     explain:
-      'let revoked kits and recovery keys fetch the private folders that are locked here, after a thief has revoked yours',
+      'let revoked kits and recovery keys fetch the private folders that are locked here; turn it on if a thief has revoked your kit or key',
     parse: flag,
   },
 } as const

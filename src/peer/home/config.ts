@@ -165,7 +165,7 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: '0.0.0.0:0',
     explain:
-      'HOST:PORT for paired devices, open only while there are any; port 0 picks a port and keeps it; `off` refuses all devices',
+      'HOST:PORT for paired devices, open only while a device is paired or being paired; port 0 picks a port and keeps it; `off` refuses all devices',
     parse: listener(8443),
   },
   'devices.url': {
@@ -230,7 +230,7 @@ export const configKeys: KeyDocs = {
     atOnce: true,
     fallback: [],
     explain:
-      'URLs of hubs to query for providers, in addition to connected hubs; in a private network, requests include a token',
+      'URLs of hubs to query for providers, in addition to connected hubs; in a private network, requests include a token that proves membership',
     parse: hubUrls,
   },
   mdns: { fallback: true, explain: 'find peers on the local network by multicast DNS', parse: flag },

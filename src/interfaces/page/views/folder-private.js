@@ -45,7 +45,7 @@ export function Converting({ converting: { waitingFor, peers = [], why } }) {
     move: 'This folder is being made private.',
     copies: 'Its unencrypted copies stay until the encrypted ones are proven.',
     lost: 'Its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired.',
-    machines: `Its unencrypted copies stay for ${names(peers)}.`,
+    machines: `Its unencrypted copies stay while potluck waits for ${names(peers)}.`,
   }
   return html`<p class=${`banner ${why ? 'care' : ''}`} role="status">${texts[waitingFor]} ${why && sentence(why)}</p>`
 }

@@ -104,7 +104,7 @@ export function SelectionDialog({ folder: { name, only: before, lean = false }, 
         only
           ? html`<p class="banner care">
               Everything else is removed from this disk, once the copies on other machines are proven. Nothing is deleted from
-              them. The files that stay here no longer count as a copy.
+              those machines. The files that stay here no longer count as a copy.
             </p>`
           : html`<${LeanOption} checked=${isLean} onChange=${setLean} />`
       }

@@ -52,7 +52,7 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
 /** @param {import('../../../api/setup.ts').SetupResult} props */
 const SecondHome = ({ home, service }) => html`
   <p role="status" class="wraps">Your friend's copies go to <bdi>${home}</bdi>. <code>potluck ui</code> with that directory as <code>--home</code> opens its page.</p>
-  ${!service && html`<p class="banner care">No service was installed. It keeps copies only while <code>potluck start</code> runs with that <code>--home</code>.</p>`}
+  ${!service && html`<p class="banner care">No service was installed. Your friend's copies are updated and available only while <code>potluck start</code> runs with that <code>--home</code>.</p>`}
   ${service?.starts === 'session' && html`<${EndsAtLogout} />`}`
 
 /** @param {import('../../../api/cluster.ts').Visible} props */

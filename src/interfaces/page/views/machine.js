@@ -84,7 +84,7 @@ const ways = {
   }),
   forget: (member) => ({
     title: `Is ${nameOf(member)} lost for good?`,
-    text: 'The other machines replace its copies. If it is only offline, do nothing: it catches up when it is back. Access keys that it made stop working when it is forgotten, and a private folder that only it reads then opens only with its recovery key.',
+    text: 'If that machine is only offline, do nothing: it catches up when it is back. If you forget it, the other machines replace its copies, and the access keys that it made stop working. A private folder that no other machine can read then opens only with a recovery key or kit.',
     preview: `forget=${member.peerId}`,
     verb: 'Forget it',
     run: () => ask('forget', { peer: member.peerId, acceptLoss: true }),
@@ -92,7 +92,7 @@ const ways = {
   }),
   exclude: (member) => ({
     title: `Exclude ${nameOf(member)}?`,
-    text: 'Use this for a machine that was stolen or sold. All other machines get a new secret, so that it cannot connect any more. What it has on its disk stays readable to whoever has it.',
+    text: 'Use this for a machine that was stolen or sold. All other machines get a new secret, so that the excluded one cannot connect any more. What it has on its disk stays readable to whoever has it.',
     preview: `forget=${member.peerId}`,
     verb: 'Exclude it',
     run: () => ask('rotate', { exclude: [member.peerId] }),

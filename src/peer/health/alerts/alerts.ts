@@ -134,7 +134,11 @@ export class Alerts {
     const failures = { 'alerts.url': this.#url.failure, 'alerts.heartbeat': this.#heartbeat.failure }
     return Object.entries(failures).flatMap(([key, why]) =>
       why
-        ? failedCheck('alerts', `${key} fails: ${why}`, `check 'potluck config ${key}'; 'potluck alerts test' tries it`)
+        ? failedCheck(
+            'alerts',
+            `${key} fails: ${why}`,
+            `check the URL with 'potluck config ${key}'; 'potluck alerts test' sends a test request`,
+          )
         : [],
     )
   }

@@ -26,7 +26,7 @@ export class Heartbeat extends WakeableWorker {
 
   status(): string {
     if (this.#deps.config()['alerts.heartbeat'] === '') return 'off'
-    return this.failure ?? (this.#deps.isWell() ? 'running' : 'waits until there is no problem')
+    return this.failure ?? (this.#deps.isWell() ? 'running' : 'sends no heartbeat while a problem is reported')
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

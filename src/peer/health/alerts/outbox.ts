@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
+import { counted } from '../../../core/units.ts'
 import type { Alert } from '../../node/observer.ts'
 import { alertLimits } from '../problems/limits.ts'
 
@@ -35,7 +36,7 @@ export class Outbox extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.waiting.length} alerts are queued${this.failure === undefined ? '' : `: ${this.failure}`}`
+    return `${counted(this.waiting.length, 'alert is', 'alerts are')} queued${this.failure === undefined ? '' : `; the last attempt failed: ${this.failure}`}`
   }
 
   add(alert: Alert): void {
@@ -66,7 +67,7 @@ export class Outbox extends WakeableWorker {
       this.failure = why
       if (++this.#tries < this.#limits.triesMax)
         return { next: 'later', delayMs: backOffMs(this.#tries, alertLimits.retry) }
-      log.warn(`an alert was dropped after ${this.#tries} attempts: ${alert.title}`)
+      log.warn(`an alert was dropped after ${this.#tries} attempts to send it: ${alert.title}`)
     }
     this.#tries = 0
     this.waiting = this.waiting.filter((one) => one !== alert)

@@ -140,7 +140,7 @@ export function reachCheck({ reach }: Pick<OnlineFacts, 'reach'>): CheckResult {
 export function outdatedSecret([address]: readonly string[]): Trouble | undefined {
   if (address === undefined) return undefined
   return {
-    what: `${address} answers and has another secret: the cluster secret was replaced, and one of the two machines missed the change`,
+    what: `${address} answers and has another secret: probably the cluster secret was replaced, and one of the two machines missed the change`,
     mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub, and with --role for a machine that is not an admin), and 'potluck join INVITE' on the machine that has the old secret",
   }
 }
@@ -197,7 +197,7 @@ function absentHubCheck(address: string, { isOffline, isOpen }: OnlineFacts): Ch
   if (isOffline) return passedCheck('hub', `${message} while this machine is offline`)
   const invite = isOpen ? '' : ", and has had a new invite since the last 'potluck rotate --exclude'"
   const forget = `if it is gone for good, run 'potluck forget ${address.split('/').at(-1)}'`
-  return failedCheck('hub', message, `it is dialed every minute; check that it runs${invite}; ${forget}`)
+  return failedCheck('hub', message, `this machine dials the hub every minute; check that it runs${invite}; ${forget}`)
 }
 
 export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>): CheckResult {

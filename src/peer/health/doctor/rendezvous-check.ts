@@ -60,7 +60,7 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     return failedCheck(
       check,
       `fewer than ${rendezvousLimits.nodesMin} nodes of the rendezvous answer, which is too few to cross a NAT`,
-      'start more nodes in that DHT',
+      'start more nodes in the DHT that is used as the rendezvous',
     )
   const unknown = unconnected.filter(
     ({ addresses, isElsewhere }) => isElsewhere && !addresses.filter(isAddress).some(worksElsewhere),
@@ -69,10 +69,10 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     return failedCheck(
       check,
       `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address for reaching them from another network`,
-      `run 'potluck config rendezvous ${setting}' there, and then once 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
+      `run 'potluck config rendezvous ${setting}' on each of those machines, followed by 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
     )
   const limit = status.isSymmetric
-    ? '; it is behind a symmetric NAT, so it cannot reach members behind another one'
+    ? '; it is behind a symmetric NAT, so it cannot reach members that are also behind a symmetric NAT'
     : ''
   return passedCheck(check, `this machine can be found through the rendezvous (${setting})${limit}`)
 }

@@ -63,7 +63,7 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   },
   pinsSingle: (_, facts) =>
     facts.isStorage
-      ? { action: 'inspect', text: `tell the owner of the cluster, who can add a machine; ${whoIsAway}` }
+      ? { action: 'inspect', text: `tell an admin of the cluster, who can add a machine; ${whoIsAway}` }
       : forTooFew(facts),
   offSiteEnded: ({ lapse }) => forLapse(lapse),
   stuck: ({ mount }) => ({ action: 'repair', text: stagedAdvice(mount) }),
@@ -93,7 +93,7 @@ export function adviceFor<C extends Cause>(finding: Finding<C>, facts: SafetyFac
 
 export function heldAdvice(folder: string): string {
   const word = shellWord(folder)
-  return `'potluck folder status ${word}' lists them; 'potluck folder revert ${word}' restores them, and 'potluck folder accept ${word}' shares them as they are`
+  return `'potluck folder status ${word}' lists them; 'potluck folder revert ${word}' replaces them with the shared versions, and 'potluck folder accept ${word}' shares them as they are`
 }
 
 export function unshareableAdvice(folder: string): string {
@@ -165,7 +165,7 @@ function forLapse({ peer, site, how }: Lapse): Advice {
       `invite that machine again, or another one in its zone, with 'potluck invite --role storage --zone ${zone} --once'`,
     ],
     noSpace: ['giveSpace', "run 'potluck config capacity SIZE' there"],
-    moved: ['nameZone', `if it has not moved, run 'potluck config zone ${zone}' there`],
+    moved: ['nameZone', `if that machine has not moved, run 'potluck config zone ${zone}' there`],
   }
   const [action, text] = all[how]
   return {

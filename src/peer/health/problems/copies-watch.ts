@@ -36,7 +36,7 @@ export class CopiesWatch extends WakeableWorker {
   }
 
   status(): string {
-    return 'looks for content that lacks copies'
+    return 'looks for content that has too few copies'
   }
 
   checkSoon(): void {

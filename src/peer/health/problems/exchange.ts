@@ -6,6 +6,7 @@ import { codeOf } from '../../../base/errors.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
+import { counted } from '../../../core/units.ts'
 import type { Online } from '../../node/online.ts'
 import { type Report, reports } from './formats.ts'
 import { problemLimits } from './limits.ts'
@@ -36,7 +37,7 @@ export class ReportExchange extends WakeableWorker {
   }
 
   status(): string {
-    return `${this.#sent.size} members receive this machine's problem reports`
+    return `has sent, or tried to send, this machine's problems to ${counted(this.#sent.size, 'online member')}`
   }
 
   problemsChanged(): void {

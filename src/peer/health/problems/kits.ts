@@ -13,8 +13,8 @@ export function kitProblems({ components, machines }: Online): Problem[] {
     const [id, last] = [kitIdOf(statement), sponsors.at(-1)!]
     return {
       ...{ id: `kit/${id}`, kind: 'kit' },
-      what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(last) ?? last} has lost its access`,
-      mend: `if you have that kit and nobody else does, run 'potluck kit confirm ${id}', which lets it open every private folder of this machine; otherwise run 'potluck kit revoke ${id}'`,
+      what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(last) ?? last}, which made or confirmed the kit, has lost its access`,
+      mend: `if you have that kit and nobody else does, run 'potluck kit confirm ${id}', which lets the kit open every private folder of this machine; otherwise run 'potluck kit revoke ${id}'`,
     }
   })
 }

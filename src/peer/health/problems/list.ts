@@ -139,7 +139,7 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
         mend: `start it; ${forget}`,
       },
       unset: {
-        what: `${name} has been offline for ${span}, and its presence is not set`,
+        what: `${name} has been offline for ${span}, and its presence is not set (to always on or often off)`,
         mend: `start it; if it is often off, run 'potluck config presence sometimes' there; ${forget}`,
       },
     }
@@ -159,7 +159,7 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
       ? 'strict operations and S3 writes fail, because too many of the machines that must confirm them were forgotten or lost their data'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
   const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run 'potluck key keep NAME'`
-  const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or recover`
+  const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or run a recovery`
   return [{ id: 'majority', kind: 'majority', what, mend }]
 }
 
@@ -168,7 +168,14 @@ function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
   if (exclusion || isolatedMs < Math.max(1, settings[isUnset ? 'repair.grace' : 'repair.sleep'])) return []
   const what = `this machine has not reached any other machine for ${spanText(isolatedMs)}, so its changes have no copies`
   const setting = isUnset ? "; if it is often offline, run 'potluck config presence sometimes'" : ''
-  return [{ id: 'isolated', kind: 'isolated', what, mend: `connect it to the network of the others${setting}` }]
+  return [
+    {
+      id: 'isolated',
+      kind: 'isolated',
+      what,
+      mend: `connect this machine to the network of your other machines${setting}`,
+    },
+  ]
 }
 
 function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
@@ -206,7 +213,7 @@ function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evid
   const locks = { what: incompleteLockText, mend: findLockedBlocks.text }
   const rot = {
     what: `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing`,
-    mend: "they are fetched again if another machine has them; 'potluck verify' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs",
+    mend: "such blocks are fetched again if another machine has them; 'potluck verify' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs",
   }
   return [
     ...(hasLostCatalog

@@ -33,7 +33,7 @@ export class StoredRow<T> {
     try {
       await this.#table.write([{ put: this.#key, value: this.#format.encode(state) }])
     } catch (error) {
-      this.#log.debug(`the state of the ${this.#key} was not saved: ${sentenceOf(error)}`)
+      this.#log.debug(`the health monitor could not save its '${this.#key}' state: ${sentenceOf(error)}`)
     }
   }
 }
