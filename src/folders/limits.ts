@@ -133,6 +133,8 @@ export const folderLimits = {
   arrivalMs: 15_000,
   /** Connections that fetch a folder's content stay open for this long after the last file. */
   sessionMs: 5_000,
+  /** How long a change that follows a directory move waits for an ignore file. Local edits wait meanwhile. */
+  rulesWaitMs: 5_000,
   /** The longest that fetching earlier versions waits for the current files: the disk may be stuck, or never idle. */
   diskFirstMs: 60_000,
   /** The longest backoff after a failure to write a file, and the longest sleep of a folder's workers. */

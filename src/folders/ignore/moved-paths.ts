@@ -11,7 +11,7 @@ const any = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
 /**
  * A `path` that stays ignored because a rule matches `origin`: its path before a local move, or the target to which it
- * could not follow a remote move.
+ * could not follow a remote move. A path may be listed with several origins.
  */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })
@@ -19,7 +19,7 @@ const movedPaths = message(list('list of ignored paths', movedPath, any), { refu
 export class MovedPaths {
   readonly #save: (bytes: Uint8Array) => Promise<void>
   readonly #turns = new Turns()
-  #byPath: ReadonlyMap<string, MovedPath>
+  #byPath: ReadonlyMap<string, readonly MovedPath[]>
   #ignores = ignoring('')
   #negates = negating('')
   /** False if the rules match by name alone, so that no move can escape them. */
@@ -43,30 +43,43 @@ export class MovedPaths {
     return false
   }
 
-  /** Sets new rules (see `rulesText`), and drops the paths that need no special treatment under them. */
+  /**
+   * Sets new rules (see `rulesText`), and drops the paths that are no longer ignored. A path that a rule matches stays
+   * listed, since that rule may yet be changed to match its origin.
+   */
   async setRules(rules: string): Promise<void> {
     this.#ignores = ignoring(rules)
     this.#negates = negating(rules)
     this.mayApply = /\/./.test(rules) || rules.includes('\0')
-    await this.update([], (one) => this.#isNeeded(one))
+    await this.update([], ({ path, isFolder }) => this.#ignores(path, isFolder) || this.#originOf(path) !== undefined)
   }
 
   /** The entry to add for a path that has moved with its directory; undefined if the rules suffice. */
   after(from: string, path: string, isFolder: boolean): MovedPath | undefined {
-    const moved = { path, origin: this.#byPath.get(from)?.origin ?? from, isFolder }
+    const moved = { path, origin: this.#originOf(from) ?? from, isFolder }
     return this.#isNeeded(moved) ? moved : undefined
   }
 
   /** Adds paths, drops those that fail `stays`, and saves the list. False if nothing was added or dropped. */
   update(added: readonly MovedPath[], stays: (one: MovedPath) => boolean = () => true): Promise<boolean> {
     return this.#turns.run(async () => {
-      const kept = [...this.#byPath.values()].filter(stays)
-      if (added.length === 0 && kept.length === this.#byPath.size) return false
-      const next = byPath([...kept, ...added])
-      await this.#save(movedPaths.encode([...next.values()]))
-      this.#byPath = next
+      const all = [...this.#byPath.values()].flat()
+      const kept = all.filter(stays)
+      if (added.length === 0 && kept.length === all.length) return false
+      const next = [...new Map([...kept, ...added].map((one) => [`${one.path}\0${one.origin}`, one])).values()]
+      await this.#save(movedPaths.encode(next))
+      this.#byPath = byPath(next)
       return true
     })
+  }
+
+  includes({ path, origin }: MovedPath): boolean {
+    return this.#byPath.get(path)?.some((one) => one.origin === origin) === true
+  }
+
+  /** The origin that keeps a path ignored; undefined if there is none, or if a rule matches the path itself. */
+  #originOf(path: string): string | undefined {
+    return this.#byPath.get(path)?.find((one) => this.#isNeeded(one))?.origin
   }
 
   #isNeeded({ path, origin, isFolder }: MovedPath): boolean {
@@ -75,7 +88,7 @@ export class MovedPaths {
   }
 }
 
-const byPath = (all: readonly MovedPath[]): Map<string, MovedPath> => new Map(all.map((one) => [one.path, one]))
+const byPath = (all: readonly MovedPath[]): Map<string, MovedPath[]> => Map.groupBy(all, ({ path }) => path)
 
 /** Matches what the `!` patterns of potluck's own ignore files name. */
 function negating(rules: string): Ignores {

@@ -12,12 +12,14 @@ import { isEntangled, type Tree } from './related.ts'
 import { candidatesOf, type Shown, shownIn } from './shown.ts'
 import { emptySummary, mergeSummaries, summarize, summaryAfter } from './summary.ts'
 import { noBytes } from './trees.ts'
-import type { Difference, Directory, Form, NamedRow, Row } from './types.ts'
+import type { Difference, Directory, Form, NamedRow, Row, State } from './types.ts'
 
 export interface DirectoriesDeps {
   /** For a join: both states still have the versions that ended after this time. By default no such time is assumed. */
   keptSinceMs?: number
   nodes: Nodes
+  /** Reads a state's ignore rules, so that no stranded entry is moved to a path that no disk would write. */
+  readRules?: (state: State) => Promise<(path: string, isFolder: boolean) => boolean>
 }
 
 export interface UpdateDeps extends DirectoriesDeps {

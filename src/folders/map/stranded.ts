@@ -144,6 +144,7 @@ async function moveAll(
   const left = stranded.filter(({ path, base }) => isShown(rows.get(path)) && (base || !rows.get(path)!.live.length))
   const sources = new Set(left.map(({ path }) => path))
   const edits: Edit[] = []
+  const unignored = unignoredIn(deps, state)
   const [handled, filled] = [new Set<string>(), new Set<string>()]
   const move = (path: string, to: string, entries: readonly Entry[], replaced?: Entry): void => {
     if (handled.has(path) || to.split('/').length > folderLimits.levelsMax) return
@@ -170,7 +171,8 @@ async function moveAll(
     const files = live.filter((one) => one.item.type !== 'folder' && isAmong(entries ?? live, one))
     if (base) move(path, to, files, isSameContent(found.item, base.item) ? found : undefined)
     else if (found.item.type === 'folder')
-      for await (const [end, row] of shownBelow(nodes, below)) move(path + end, to + end, row.live)
+      for await (const [end, row] of shownBelow(nodes, below))
+        move(path + end, to + end, await unignored(to + end, row.live))
   }
   return edits.length === 0 ? state : (await editState(deps, state, edits, { ...mover(), isMover: true })).state
 }
@@ -183,11 +185,12 @@ async function moveAdded(
   mover: () => Author,
 ): Promise<State> {
   const [removals, additions]: [Edit[], Edit[]] = [[], []]
+  const unignored = unignoredIn(deps, state)
   for (const [{ path: directory, added }, target] of await newPathsOf(deps.nodes, state.top, replaced))
     for (const [path, entries] of added) {
       const to = target + path.slice(directory.length)
       if (to.split('/').length > folderLimits.levelsMax) continue
-      for (const entry of entries) {
+      for (const entry of await unignored(to, entries)) {
         const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
         removals.push({ path, before: tag, now: undefined })
         // Write the entry even if the new path has an equal one, which another machine may be moving away.
@@ -203,6 +206,18 @@ async function moveAdded(
     }
   if (removals.length === 0) return state
   return (await editState(deps, state, [...removals, ...additions], { ...mover(), isMover: true })).state
+}
+
+/** Returns a filter for the entries that would not be ignored at the path `to`. It reads the rules on first use. */
+function unignoredIn(
+  { readRules }: DirectoriesDeps,
+  state: State,
+): (to: string, entries: readonly Entry[]) => Promise<Entry[]> {
+  let ignores: ((path: string, isFolder: boolean) => boolean) | undefined
+  return async (to, entries) => {
+    ignores ??= await readRules?.(state)
+    return entries.filter(({ item }) => !ignores?.(to, item.type === 'folder'))
+  }
 }
 
 function tagAt(path: string, entry: Entry): string {

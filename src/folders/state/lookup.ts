@@ -2,12 +2,15 @@
 // versions that a path has had.
 
 import type { CID } from 'multiformats/cid'
-import type { Abortable } from '../../base/abort.ts'
+import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { limits } from '../../core/limits.ts'
 import { FoldersError } from '../errors.ts'
-import { ruleFileNames } from '../ignore/patterns.ts'
+import { type Ignores, ignoring, rulesText } from '../ignore/left-out.ts'
+import { parseRules, ruleFileNames } from '../ignore/patterns.ts'
+import { folderLimits } from '../limits.ts'
 import { machineOfCopy, mayBeCopyName, originalOf } from '../map/conflict-names.ts'
 import { hasSeen, machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
@@ -158,4 +161,21 @@ export async function currentAt(
 ): ReturnType<FolderState['currentAt']> {
   const shown = [...(await nodes.shownAtAll(state.top, paths))].filter(([path, { item }]) => !isMarker(path, item))
   return new Map(shown.map(([path, one]) => [path, { item: one.item, tag: tagOf(one) }]))
+}
+
+/** The shared ignore rules of a state. If they cannot be read in time, every path counts as ignored. */
+export async function readRules(source: Source, clock: Clock, options: Abortable): Promise<Ignores> {
+  const read = (signal: AbortSignal): Promise<SharedRuleFile[]> =>
+    new StateLookup(source, '', { isComplete: true }).ruleFiles({ signal })
+  try {
+    const files = await withDeadline(clock, folderLimits.rulesWaitMs, 'reading the ignore rules', read, options)
+    const rules = files.map(({ content }) => {
+      if (content instanceof Error) throw content
+      return parseRules(content)
+    })
+    return ignoring(rulesText(rules, undefined))
+  } catch {
+    options.signal?.throwIfAborted()
+    return () => true
+  }
 }

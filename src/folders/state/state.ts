@@ -14,6 +14,7 @@ import { FoldersError, nothingThen } from '../errors.ts'
 import { type ChangeOptions, requirePermitted, requireSameRules } from '../ignore/protection.ts'
 import { folderLimits } from '../limits.ts'
 import { hasEarlyDate } from '../map/dates.ts'
+import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
@@ -35,7 +36,7 @@ import type { Changes, ChangesOptions, Edit, EditOptions, FolderState, Item, Tag
 import { type Changing, StateBlocks } from './blocks.ts'
 import type { StateDeps } from './deps.ts'
 import { type Draft, type DraftPut, makeDraft, type OnMade } from './draft.ts'
-import { currentAt } from './lookup.ts'
+import { currentAt, readRules } from './lookup.ts'
 import { type StatePolicy, standalonePolicy } from './policy.ts'
 import { joinChecked, RemoteStates, withoutFuture } from './remote-states.ts'
 import { type RootsOptions, StateRoots } from './roots.ts'
@@ -145,7 +146,12 @@ export class SharedState implements FolderState {
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     return this.#change({ ...options, isSmallEdit: edits.length <= folderLimits.pushEditsMax }, async (deps) => {
       const authors = { author: this.#writing(), mover: this.#mover }
-      const { state, tags } = await editAndFollow(deps, await this.#upgraded(deps, edits.length), edits, authors)
+      const { state, tags } = await editAndFollow(
+        this.#withRules(deps, options),
+        await this.#upgraded(deps, edits.length),
+        edits,
+        authors,
+      )
       for (const { path } of edits) this.#progress.noteEdited(path)
       return { state, result: tags, items: edits.map(({ now }) => now) }
     })
@@ -368,6 +374,18 @@ export class SharedState implements FolderState {
     return this.policy.followsRenames ? () => this.#writing('r') : undefined
   }
 
+  #withRules(deps: Changing, options: Abortable): DirectoriesDeps {
+    const source = { nodes: deps.nodes, reader: this.reader, fetchDag: this.fetchDag.bind(this) }
+    return {
+      ...deps,
+      readRules: async (state) => {
+        // This very change may have written the ignore file.
+        await deps.writer.flush()
+        return await readRules({ ...source, state }, this.#deps.clock, options)
+      },
+    }
+  }
+
   /** Merges another machine's state. Throws FOLDER_INVALID and fetch errors, in which case nothing has changed. */
   async join(root: CID, options: Abortable = {}): Promise<void> {
     // A push in progress may deliver the same state, which then need not be fetched.
@@ -397,7 +415,12 @@ export class SharedState implements FolderState {
       for (const block of pushed?.values() ?? []) await deps.writer.put(block)
       if (root.equals(this.#cid)) await deps.writer.flush()
       const both = [this.#state, this.policy.admit(other)] as const
-      const state = await joinChecked({ ...deps, keptSinceMs }, both, this.#mover, this.policy.expiry())
+      const state = await joinChecked(
+        { ...this.#withRules(deps, { signal }), keptSinceMs },
+        both,
+        this.#mover,
+        this.policy.expiry(),
+      )
       return { state, result: undefined }
     })
   }

@@ -4,6 +4,7 @@
 import { sep } from 'node:path'
 import type { Turns } from '../../../base/turns.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
+import type { MovedPath } from '../../ignore/moved-paths.ts'
 import { withAncestors } from '../../map/moved-directories.ts'
 import type { FolderState, Warning } from '../../types.ts'
 import { type Inspected, type Inspector, isInaccessible, pathIn } from '../fs/inspector.ts'
@@ -113,7 +114,13 @@ export class Leftovers {
     for (const each of await inspector.at(due.filter((path) => places.get(path) !== path))) {
       if (isInaccessible(each) || !each.now || !isUnversioned(each.entry, each.now)) continue
       const [{ path }, to] = [each, places.get(each.path)]
-      this.#examined.set(path, to === undefined ? [] : await this.#follow(path, to, makeDirectory))
+      const left = to === undefined ? [] : await this.#follow(path, to, makeDirectory)
+      // `screen` protects these files only until another directory takes the leftover's path.
+      await this.#deps.exclusions.keepLeftBehind(left)
+      this.#examined.set(
+        path,
+        left.map((one) => one.path),
+      )
       const listed = await files.list(root.at(path)).catch(() => undefined)
       if (listed && listed.names.length + listed.misnamed.length === 0) empty.push(path)
     }
@@ -129,10 +136,11 @@ export class Leftovers {
   }
 
   /** Moves the entries of `from` that would be ignored in `to`. Returns the ignored paths that stay behind. */
-  async #follow(from: string, to: string, makeDirectory: MakeDirectory): Promise<string[]> {
+  async #follow(from: string, to: string, makeDirectory: MakeDirectory): Promise<MovedPath[]> {
     const { files, index, root, exclusions, inspector } = this.#deps
     const { names } = await inspector.list(from).catch(() => ({ names: [] }))
-    const left: string[] = []
+    const left: MovedPath[] = []
+    const vacated: string[] = []
     for (const each of await inspector.at(names.map((name) => pathIn(from, name)))) {
       if (isInaccessible(each) || !each.now || isTemporary(each.path) || isAsidePath(each.path)) continue
       const { path, entry, now, isMount } = each
@@ -141,14 +149,16 @@ export class Leftovers {
         if (isUnversioned(entry) && !this.#examined.get(path)?.length) this.#due.add(path)
       } else if (exclusions.ignores(target, isFolder)) {
         const isMoved = await this.move(path, target, now, makeDirectory).catch(() => false)
-        if (!isMoved) left.push(path)
-      } else if (exclusions.ignores(path, isFolder)) left.push(path)
+        if (isMoved) vacated.push(path)
+        else left.push({ path, origin: target, isFolder })
+      } else if (exclusions.ignores(path, isFolder)) left.push({ path, origin: target, isFolder })
       else if (isFolder && !isMount && (await files.list(root.at(path)).catch(() => undefined))?.names.length) {
         // A directory that has only ignored files was never shared.
         for (const inner of await this.#follow(path, target, makeDirectory)) left.push(inner)
         if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
       }
     }
+    await exclusions.releaseVacated(vacated)
     return left
   }
 
@@ -172,6 +182,22 @@ export class Leftovers {
       const journals = await files.statAll([`${from}-wal`, `${from}-journal`])
       if (database !== undefined || journals.some(Boolean) || (await files.inUse([from])).size > 0) return false
     }
-    return true
+    return kind !== 'folder' || !(await this.#hasFileInUse(path))
+  }
+
+  /** True if a file below a directory is in use or has a journal. */
+  async #hasFileInUse(top: string): Promise<boolean> {
+    const { files, root } = this.#deps
+    const [directories, found] = [[top], new Set<string>()]
+    for (const directory of directories) {
+      const paths = (await files.list(root.at(directory))).names.map((name) => pathIn(directory, name))
+      for (const [at, now] of (await files.statAll(paths.map((path) => root.at(path)))).entries()) {
+        if (now instanceof Error) throw now
+        if (now?.kind === 'folder') directories.push(paths[at]!)
+        else if (now?.kind === 'file') found.add(root.at(paths[at]!))
+      }
+    }
+    const hasJournal = (path: string): boolean => found.has(`${path}-wal`) || found.has(`${path}-journal`)
+    return found.values().some(hasJournal) || (await files.inUse([...found])).size > 0
   }
 }

@@ -66,13 +66,20 @@ export class ReplacedDirectories {
       versions.push(wanted)
     }
     if (plan.moves.size === 0) return
-    // Record all new versions first. A second attempt, as after a crash, would move the files of a swap back.
+    // Protect every file first, since a crash may leave any of them behind.
+    const planned = Array.from(plan.moves, ([path, { target, now }]) => ({
+      path,
+      origin: target,
+      isFolder: now.kind === 'folder',
+    }))
+    await exclusions.keepLeftBehind(planned)
+    // Record the new versions before moving. A second attempt, as after a crash, would move the files of a swap back.
     const recorded = await Promise.allSettled(versions.map((wanted) => placer.place(wanted)))
     if (recorded.every(({ status }) => status === 'fulfilled')) await this.#carryOut(plan)
     this.#deps.leftovers.noteLeftBehind(plan.moves.keys())
-    await exclusions.keepLeftBehind(
-      Array.from(plan.moves, ([path, { target, now }]) => ({ path, origin: target, isFolder: now.kind === 'folder' })),
-    )
+    const moved = planned.filter(({ path }) => !plan.moves.has(path))
+    const refilled = new Set(moved.map(({ origin }) => origin))
+    await exclusions.releaseVacated(moved.map(({ path }) => path).filter((path) => !refilled.has(path)))
   }
 
   async #locate(paths: readonly string[]): Promise<Map<string, string>> {

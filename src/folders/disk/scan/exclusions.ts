@@ -14,7 +14,7 @@ import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
-import { ignoring, rulesText } from '../../ignore/left-out.ts'
+import { ignoring, isNeverShared, rulesText } from '../../ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
@@ -137,12 +137,25 @@ export class Exclusions {
   }
 
   /**
-   * Records ignored paths that could not be moved with their directory, if a rule matches their target (`origin`). They
-   * then stay ignored if the next change of the rules stops matching their present paths.
+   * Records ignored paths that have not moved with their directory. They then stay ignored if their rule is changed to
+   * match their target (`origin`) instead.
    */
   async keepLeftBehind(all: readonly MovedPath[]): Promise<void> {
-    if (this.#moved.mayApply)
-      await this.#moved.update(all.filter(({ origin, isFolder }) => this.#ignores(origin, isFolder)))
+    if (!this.#moved.mayApply) return
+    const dependsOnRules = ({ path, isFolder }: MovedPath): boolean =>
+      !isNeverShared(path) && (this.#ignores(path, isFolder) || this.#moved.has(path))
+    await this.#moved.update(all.filter((one) => dependsOnRules(one) && !this.#moved.includes(one)))
+  }
+
+  /** Undoes `keepLeftBehind` for paths whose entries have moved away, so that shared files can use them. */
+  async releaseVacated(paths: readonly string[]): Promise<void> {
+    const { index, turns } = this.#deps
+    const vacated = new Set(paths.filter((path) => this.#moved.has(path)))
+    if (vacated.size === 0) return
+    await turns.run(async () => {
+      if (vacated.values().some((path) => !this.#ignores(path, true))) await index.write([{ rules: 'moved' }])
+      await this.#moved.update([], ({ path }) => !vacated.has(path))
+    })
   }
 
   /** True if the rules have changed since the disk was last compared with the whole state, even across a restart. */
