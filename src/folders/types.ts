@@ -153,7 +153,7 @@ export interface SharedLookup {
   hasSeen(tag: string): boolean
 }
 
-/** What a partial disk needs to follow renames of its selected paths. */
+/** What a partial disk (one with only selected paths) needs to follow renames of its selected paths. */
 export interface SelectionKeeper {
   /**
    * The new paths of those `paths` that were renamed since a state, by default the last one that the disk has applied.
@@ -171,24 +171,26 @@ export interface DiskOptions {
   isTriedAgain?: boolean
   /** Identifies this disk's index. It is random, and new each time a folder is opened at a path. */
   id: string
-  /** The folder on this machine; absolute. */
+  /** The absolute path of the folder's directory on this machine. */
   path: string
   mode: FolderMode
   /** The subpaths that this disk has, with `/` between levels and none at the ends. Undefined: all of the folder. */
   only?: readonly string[] | undefined
   /** The store refers to the user's files and keeps no copy of them. */
   lean?: boolean | undefined
-  /** Without it only local ignore files apply, and all existing files count as new. */
+  /** Queries the shared state. Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
   /** Notified of changes in the directory. Without it scans never pause. */
   activity?: Activity | undefined
   /** The watcher can lose events without notice, so scans never pause. */
   scansAlways?: boolean | undefined
-  /** Unset for a folder that has been open here since potluck 0.4 or earlier. */
+  /**
+   * Ignores system files such as `.DS_Store`. Unset for a folder that has been open here since potluck 0.4 or earlier.
+   */
   skipsSystemFiles?: boolean | undefined
-  /** Without it the selection does not follow renames. */
+  /** Updates `only` when selected paths are renamed. Without it the selection does not follow renames. */
   keeper?: SelectionKeeper | undefined
-  /** Without it the store takes content until its disk is full. */
+  /** Reserves space in the store. Without it the store takes content until its disk is full. */
   room?: StoreRoom | undefined
   /** The measure of elapsed time by which replaced files expire. */
   passed: Pick<PassedTime, 'expiredBeforeMs'>
@@ -259,9 +261,9 @@ export type Loss = (typeof unsentKinds)[number] | (typeof unappliedKinds)[number
 export interface Warning {
   path: string
   /**
-   * `syncthing rules`: the path is an ignore file that applies on this disk only. `evicted`: a lean disk has only its
-   * stub. `left behind`: it is ignored, and its directory has moved. `ignored before`: it stays ignored because a rule
-   * matches its path from before a move.
+   * `syncthing rules`: the path is an ignore file that applies on this disk only. `evicted`: the folder is lean, and a
+   * cloud service has replaced the file with a placeholder. `left behind`: it is ignored, and its directory has moved.
+   * `ignored before`: it stays ignored because a rule matches its path from before a move.
    */
   losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before')[]
 }
@@ -288,12 +290,12 @@ export interface Comparison {
   conflictCopies: number
 }
 
-/** `paths`: only at or below these. */
+/** `paths`: limits an operation to the files at or below these paths. */
 export type Choice = Abortable & { paths?: readonly string[] | undefined }
 
 export interface Reverted {
   files: number
-  /** The directories that hold the local content now: one for each disk. */
+  /** The directories that hold the local content now: one for each file system. */
   savedIn: string[]
   skipped: Problem[]
 }
@@ -321,7 +323,7 @@ export interface FolderDisk extends AsyncDisposable {
   whyUnwritten?(path: string): string | undefined
   /** Shares held files as they are on this disk. Returns how many there were. */
   accept?(options?: Choice): Promise<number>
-  /** Undoes held files, and the local changes of a receive-only disk. */
+  /** Resets held files, and the local changes of a receive-only disk, to the folder's state. */
   revert?(options?: Choice): Promise<Reverted>
   /** True if the path exists in the directory, or if that cannot be determined. */
   has?(path: string): Promise<boolean>
@@ -334,6 +336,6 @@ export interface FolderDisk extends AsyncDisposable {
 }
 
 export interface EditOptions extends Abortable {
-  /** A writer that still buffers content of the edits. It is flushed with the new state, if there is one. */
+  /** A `BlockWriter` that still buffers content of the edits. It is flushed with the new state, if there is one. */
   unflushed?: BlockWriter | undefined
 }

@@ -1,5 +1,6 @@
-// The encodings of the records in a state's bucket tree (stored in the entries' extensions) and of lifecycle rules. Any
-// writer of a folder can produce these bytes, so a record that cannot be decoded counts as absent.
+// The encodings of lifecycle rules and of the values in a state's bucket tree (tree.ts), which are stored in the
+// entries' `extension` fields. Any machine that writes to a folder can produce these bytes, so a value that cannot be
+// decoded counts as absent.
 import {
   bytes,
   count,
@@ -32,7 +33,7 @@ const tags = flat(
 )
 export type Tags = TypeOf<typeof tags>
 
-/** `sinceMs`: when `untilMs` was set, by the same clock. Their difference holds even if that clock was wrong. */
+/** `sinceMs`: when `untilMs` was set, by the same clock. Their difference is right even if that clock was wrong. */
 const retention = row('retention', { mode, sinceMs: time, untilMs: time })
 export type Retention = TypeOf<typeof retention>
 
@@ -49,7 +50,7 @@ const version = row('version', {
   extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),
   tags,
   retention: maybe(retention),
-  /** Undefined if a legal hold was never set. */
+  /** The status of the legal hold; undefined if none was ever set. */
   hold: maybe(word('hold', ['ON', 'OFF'])),
 })
 export type VersionRecord = TypeOf<typeof version>
@@ -70,7 +71,7 @@ const days = maybe(count('days'))
 const rule = row('rule', {
   id: text('ID', 255),
   isEnabled: flag,
-  /** The prefix was given outside a filter, and is reported so. */
+  /** The prefix was given outside the rule's `Filter` element, and is returned to clients in the same way. */
   isUnfiltered: flag,
   prefix: maybe(key),
   tags,

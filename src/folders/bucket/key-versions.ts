@@ -1,5 +1,5 @@
-// The S3 versions of one key in one state, and the puts that change them. The folder's file is always the latest
-// version; the bucket tree (tree.ts) stores the version records. If the file was changed outside S3, versions and a
+// The S3 versions of one key in one state, and the puts that change them. The folder's file, if it exists, is the
+// latest version; the bucket tree (tree.ts) describes each version. If the file was changed outside S3, versions and a
 // delete marker are *implied* by its history in the map, and the next change through S3 stores them.
 import { sha256Text } from '../../core/block.ts'
 import { emptyRow, isSuspect } from '../map/entries.ts'
@@ -137,7 +137,7 @@ export class KeyVersions {
     yield* this.#stored(before)
   }
 
-  /** Without an ID, the latest. */
+  /** Finds the version with this ID, or the latest version if no ID is given. */
   async find(versionId: string | undefined): Promise<KeyVersion | undefined> {
     if (versionId === undefined || (versionId === 'null' && !this.settings.versioning)) return this.latest
     const implied = this.#implied.find(({ id, isNull }) => (versionId === 'null' ? isNull : isSameId(id, versionId)))

@@ -62,7 +62,7 @@ function spanOf(
   { rank, isMarker, isOnlyVersion, writtenMs, noncurrentMs }: Candidate,
 ): Span | undefined {
   if (rank > 0) return rank > (rule.noncurrentKept ?? 0) ? daysAfter(noncurrentMs, rule.noncurrentDays) : undefined
-  // Deleting any other marker would bring an object back.
+  // Deleting a current delete marker that has older versions could bring an object back.
   if (isMarker && !isOnlyVersion) return undefined
   if (isMarker && rule.expiresLoneMarkers) return { sinceMs: writtenMs, untilMs: writtenMs }
   if (rule.expireAtMs === undefined) return daysAfter(writtenMs, rule.expireDays)

@@ -10,7 +10,8 @@ export const bucketLimits = {
   tagValueCharactersMax: 256,
   rulesMax: 1_000,
   /**
-   * The size of a bucket's lifecycle rules, CORS rules or tags. They are stored in pieces that fit into an extension.
+   * The maximum size of a bucket's lifecycle rules, CORS rules or tags. They are stored in pieces that fit into the
+   * `extension` field of a map entry.
    */
   documentBytesMax: 512 * 1024,
   pieceBytes: 16 * 1024,
@@ -22,8 +23,8 @@ export const bucketLimits = {
   /** Clients empty a bucket from the newest version to the oldest. Deletions within this time are undone together. */
   undoneTogetherMs: 600_000,
   /**
-   * How long locks and lifecycle rules distrust a clock that has jumped ahead, even if their period is longer. Holders
-   * apply no such limit.
+   * The most proven time that a lock or lifecycle rule waits for after the clock has jumped past its end, even if its
+   * period is longer. Holders, which enforce locks separately, have no such cap.
    */
   clockDoubtMs: 30 * dayMs,
   /** How often an active peer checks for new rules or a new day, and how many versions of a key one commit expires. */

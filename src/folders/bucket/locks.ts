@@ -5,7 +5,7 @@ import type { Directory } from '../map/types.ts'
 import { decoded, type Retention, versionRecords } from './formats.ts'
 
 export interface VersionLock {
-  /** The retention may have expired. */
+  /** The version's Object Lock retention, even if it has expired. */
   retention: Retention | undefined
   isHeld: boolean
   sizeBytes: number

@@ -23,7 +23,10 @@ export interface VersionPeriod {
   isWithdrawn: boolean
 }
 
-/** The path of the file that an entry of the bucket tree is a version of. `unescaped`: as for `pathOfKey`. */
+/**
+ * The path of the file that an entry of the bucket tree is a version of. `unescaped`: the long key segments that the
+ * folder stores verbatim.
+ */
 export function pathOfVersion({ item }: Entry, unescaped: readonly string[] = []): string | undefined {
   const key = decoded(versionRecords, item.extension)?.key
   return key ? pathOfKey(key, unescaped).join('/') : undefined

@@ -28,7 +28,7 @@ export function pathOfId(id: string): string[] {
 }
 
 interface Walk {
-  /** Only rows before this path. */
+  /** If given, only the versions whose paths sort before this path are listed. */
   before?: readonly string[] | undefined
   withDeleted?: boolean
 }

@@ -11,7 +11,7 @@ import type { State } from '../map/types.ts'
 import type { DraftPut } from '../state/draft.ts'
 
 export interface Change {
-  /** Changes of one key are ordered. */
+  /** The object key. Changes with the same key are committed one after another. */
   key: string
   /** The content must be in the store and leased, unless it is passed as a single `block`. */
   content: { cid: CID; sizeBytes: number; block?: Block | undefined } | undefined
@@ -23,7 +23,7 @@ export type Staged = Listed & { stagers: PeerId[] }
 
 export interface PendingChange {
   change: Change
-  /** Its content, if that is staged already. */
+  /** The change's content, if it is already staged (stored provisionally on a majority). */
   staged: Staged | undefined
   signal: AbortSignal
   done: PromiseWithResolvers<State>
@@ -49,8 +49,9 @@ export async function decideAll(batch: readonly PendingChange[], base: State): P
 }
 
 /**
- * Resolves or rejects every change of a batch. A rejection promises that the change is never applied, so `erase` first
- * removes the outvoted commits from which a recovery could revive it.
+ * Resolves or rejects every change of a batch. A change that `decide` has refused must never take effect, so `erase`
+ * first removes the outvoted commits from which a recovery could revive it. If `erase` fails, the caller gets
+ * QUORUM_UNAVAILABLE instead of the refusal.
  */
 export async function answerAll(
   batch: readonly PendingChange[],

@@ -103,7 +103,7 @@ export class Committer {
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#last
     const register = this.#isBusy() && last ? last : (await this.view.sync(signal)).register
-    // Another member may have settled this machine's commits, and writes wait for that.
+    // Another member may have settled this machine's commits, and `#untilProven` learns of that through `#last`.
     if (this.#last === last) this.#last = register
     const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
@@ -246,7 +246,7 @@ export class Committer {
   }
 
   /**
-   * Stages a draft and enters it in the register. Returns false if another commit has touched one of its keys
+   * Stages a draft and enters it in the register. Returns false if another commit may have touched one of its keys
    * meanwhile.
    */
   async #commit(draft: Drafted, changes: readonly PendingChange[], read: Read, signal: AbortSignal): Promise<boolean> {

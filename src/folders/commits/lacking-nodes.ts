@@ -1,5 +1,5 @@
-// Finds the nodes of a commit's map that no member has. Members receive only a commit's new nodes, so after the loss of
-// a majority a survivor may have a commit but lack the nodes of the preceding one.
+// Finds the nodes of a commit's map that no reachable member has. Members receive only a commit's new nodes, so after
+// the loss of a majority a survivor may have a commit but lack the nodes of the preceding one.
 import type { CID } from 'multiformats/cid'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../core/block.ts'

@@ -7,7 +7,7 @@ export const commitLimits = {
   changesMax: 256,
   /** Larger content is staged before it joins a commit, so that it does not delay the other changes. */
   inlineBytesMax: MiB,
-  /** Blocks that travel in the request, which saves the round trips of a fetch. They must fit into a call. */
+  /** The most bytes and blocks sent inside a staging request, which saves a fetch. They must fit into one message. */
   pushedBytesMax: 1.5 * MiB,
   pushedBlocksMax: 2_048,
   /** Nodes of a draft that are staged from memory, before they are in the store. */
@@ -21,14 +21,14 @@ export const commitLimits = {
   ungroupedMax: 96,
   /** Manifests of one commit, each for up to 16 GiB. */
   manifestsMax: 512,
-  /** Writers in a register. With the other limits it stays within the size of a record. */
+  /** Beyond this many writers, a register drops those whose commits are settled, so that it fits into a record. */
   writersMax: 32,
   /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
   recentMax: 4,
   keyBytes: 4,
-  /** The largest object that counts as a backup program's lock file. One of restic has about 150 bytes. */
+  /** The largest object that counts as a backup program's lock file. A lock file of restic has about 150 bytes. */
   lockBytesMax: 1_024,
-  /** With this much free space, the last measurement is reused: it cannot be used up within `roomMs`. */
+  /** With this much free space, the last measurement is reused: so much is unlikely to be used up within `roomMs`. */
   plentyBytes: 1024 * MiB,
   /** Transfer rates for staging: below the first it times out, and below the second one more member is asked. */
   bytesPerMsMin: 100,
@@ -36,7 +36,7 @@ export const commitLimits = {
 } as const
 
 export const commitTimes = {
-  /** The timeout of a read or a commit, not counting the transfer of content. */
+  /** The timeout of a read, and of staging apart from the transfer time. A commit may take a multiple of it. */
   deadlineMs: 20_000,
   /** If a member has not answered a staging request by then, another member is asked as well. */
   hedgeMs: 2_000,
@@ -51,7 +51,7 @@ export const commitTimes = {
   knownMs: 250,
   /** How long a measurement of free space is cached while there is plenty. */
   roomMs: 100,
-  /** The longest random pause after a lost race, for each attempt. */
+  /** The longest random pause after a lost race is this times the number of attempts. */
   contentionMs: 10,
   /** How often the groups' proofs are checked while manifests are staged. */
   settleMs: 500,

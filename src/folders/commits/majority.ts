@@ -15,7 +15,7 @@ export interface Majority {
 }
 
 interface Machines {
-  /** Admins and members. */
+  /** The machines whose role is `admin` or `member`. */
   members: View
   /** All machines that may hold part of the folder. */
   holders: View

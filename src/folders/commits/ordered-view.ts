@@ -32,7 +32,7 @@ export class OrderedView {
   /** Maps each state that no member has to the last commit of the same writer that some member has staged. */
   readonly #lost = new Map<string, Position | undefined>()
   #running: Promise<unknown> = Promise.resolve()
-  /** A round that has not begun yet, which further callers can share. */
+  /** A read of the register that has not begun yet, which further callers can share. */
   #next: Promise<Read> | undefined
   /** Resolves when this machine's own commit in progress is part of its state, or has failed. */
   committing: Promise<unknown> | undefined

@@ -1,5 +1,5 @@
-// Reads and writes a folder's register, the strict record that orders its commits. This file handles the encoding and
-// checks the authors; register.ts decides the content.
+// Reads and writes a folder's register, the linearizable record that orders its commits. This file handles the encoding
+// and checks the authors; register.ts decides the content.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { RecordsError } from '../../content/records/errors.ts'

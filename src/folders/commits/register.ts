@@ -1,6 +1,6 @@
-// The register: the strict record that orders the commits of a folder. It names the last commit of each writer, and the
-// staged manifests, whose blocks members keep until the folder's groups have them. Commits that touch different keys
-// need no order, since states merge. Pure.
+// The register: the linearizable record that orders the commits of a folder. It names the last commit of each writer,
+// and the staged manifests, whose blocks members keep until the folder's groups have them. Commits that touch different
+// keys need no order, since states merge. Pure.
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import { bytes, cid, count, list, map, maybe, message, row, type TypeOf, text } from '../../core/shapes.ts'
@@ -18,7 +18,7 @@ const staged = row('manifest', { count: count('count'), manifest: cid('manifest'
 const position = row('writer', {
   writer: text('writer', limits.folderWriterCharactersMax),
   count: count('count'),
-  /** The state after its last commit; for a private folder, that block's sealed name. */
+  /** The state after the writer's last commit; for a private folder, the CID of the encrypted state block. */
   state: cid('state'),
   recent: list('list of commits', recent, recentMax),
   staged: list('list of manifests', staged, stagedMax + manifestsMax),
@@ -28,7 +28,7 @@ export type Position = TypeOf<typeof position>
 const register = map('register', {
   /** The folder's name. Absent for a private folder. */
   name: maybe(text('name', limits.recordKeyBytesMax)),
-  /** Grows whenever writers are dropped. */
+  /** A counter that grows when a commit drops writers from the list. Commits based on an earlier era must retry. */
   era: count('era'),
   writers: list('list of writers', position, limits.membersMax),
 })

@@ -16,7 +16,7 @@ import { commitLimits, commitTimes } from './limits.ts'
 import { type StageRequest, type Staging, stageAnswers, stageRequests } from './staging.ts'
 
 export interface StagersDeps {
-  /** Admins and members. */
+  /** The machines whose role is `admin` or `member`. */
   membership: Membership
   records: Pick<Records, 'votes'>
   copies: () => number
@@ -63,7 +63,7 @@ interface Wanted extends Abortable {
   /** If given, only these members count towards `count`. */
   voters: ReadonlySet<PeerId> | undefined
   sizeBytes: number
-  /** Asked first, since they will fetch these blocks anyway. */
+  /** The folder's holders. They are preferred, since they will fetch these blocks anyway. */
   holders: ReadonlySet<PeerId>
   /** Buffers the blocks that are not in this machine's store yet. */
   writer: BlockWriter
@@ -72,8 +72,8 @@ interface Wanted extends Abortable {
 }
 
 /**
- * Returns the machines that have staged the blocks. This machine always keeps them, but counts only if it contributes
- * storage. Throws NO_ROOM or COPIES_UNAVAILABLE.
+ * Returns the machines that have staged the blocks. This machine always keeps them, but counts only if it is a voter.
+ * Throws NO_ROOM or COPIES_UNAVAILABLE.
  */
 export async function stageOnMajority(deps: StagersDeps, request: StageRequest, wanted: Wanted): Promise<PeerId[]> {
   const { membership, staging, copies } = deps

@@ -1,6 +1,7 @@
 // Stages commits: provisionally stores their blocks, for this machine and for others. Groups take about a second to
-// prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept for as
-// long as the folder's register (register.ts) lists the manifest.
+// prove a change, so a commit is acknowledged once a majority has staged it. A manifest and its blocks are kept until
+// the folder's register (register.ts) stops listing the manifest, or the folder is removed. Manifests that were never
+// committed, and abandoned ones of private folders, expire.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -39,8 +40,8 @@ const request = row('request', {
   ),
   mayUseReserve: flag,
   /**
-   * Set for a pushed edit from a directory, which has no manifests. The receiver merges it, and its own state keeps the
-   * blocks.
+   * The states before and after a small edit that is sent directly (replication/pushes.ts). Such a request has no
+   * manifests: the receiver merges the new state, which then keeps the blocks.
    */
   edit: maybe(row('edit', { base: cid('state'), state: cid('state') })),
 })
@@ -62,7 +63,10 @@ export interface StagingDeps extends RegisterDeps {
   membership: Membership
   /** How many more bytes of a folder this machine can store. */
   freeBytes: (id: string) => Promise<number>
-  /** Makes this machine settle the commits of a folder. Returns false if the folder has been removed. */
+  /**
+   * Makes this machine move a folder's staged commits into its groups, in place of their writer. Returns false if the
+   * folder has been removed.
+   */
   adopt: (id: string, register: Register, signal: AbortSignal) => Promise<boolean>
   onReleased: () => void
   passed: Pick<PassedTime, 'expiredBeforeMs'>

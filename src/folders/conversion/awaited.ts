@@ -7,7 +7,9 @@ import type { PeerId } from '../../core/peer.ts'
 
 export interface Dependant {
   peer: PeerId
-  /** How much of the folder the machine keeps. Absent for versions of potluck without groups, which keep everything. */
+  /**
+   * How much of the folder the machine stores. Absent for versions of potluck without groups, which keep everything.
+   */
   keeps?: Keeps | undefined
   isAway: boolean
   /** The machine has left, or may no longer write, so its changes would not be merged. */

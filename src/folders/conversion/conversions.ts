@@ -79,8 +79,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * The IDs of converted plain folders whose groups only wait to be released; for safety, the copies of their private
-   * successors count instead. Omits folders that are still open here, and those whose records cannot be read.
+   * The IDs of converted plain folders whose groups only wait to be released; the safety report counts the copies of
+   * their private successors instead. Omits folders that are still open here, and those whose records cannot be read.
    */
   async replaced({ signal }: Abortable): Promise<string[]> {
     if (this.#deps.private.deps.ledger.state.folders.size === 0) return []
@@ -136,7 +136,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * True while the staged commits of a converted folder may be the only copy. Undefined if it has not been converted.
+   * True while the staged commits of a converted folder may be the only copy. Undefined if the folder has not been
+   * converted.
    */
   async needsStaged(id: string, name: string, options: Abortable): Promise<boolean | undefined> {
     const known = this.#of(id) ? undefined : await this.#deps.records.get(name, options)

@@ -20,8 +20,8 @@ interface CopyOptions extends Abortable, Reporting {
 }
 
 /**
- * Copies every node, and the content that no machine has encrypted yet. Skips blocks that no member has. Throws
- * DISK_FULL.
+ * Copies every node, and the content that no machine has encrypted yet. Skips blocks that no reachable member has.
+ * Throws DISK_FULL.
  */
 export async function copyNeeded(
   deps: ConversionDeps,
@@ -65,7 +65,7 @@ export async function copyStored(
 
 /** Throws DISK_FULL unless the store has room for so many bytes besides its reserve. */
 export async function claimRoom({ headroom }: ConversionDeps, bytes: number): Promise<Disposable | undefined> {
-  // Clear the record of a refusal afterwards, or it would be reported as a folder that lacks space.
+  // Remove the ID from `headroom.refused` afterwards, or a refusal would be reported as a folder that lacks space.
   const id = 'conversion'
   return await headroom
     ?.roomOf(id)

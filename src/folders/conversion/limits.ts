@@ -2,7 +2,7 @@
 // None of them can cause a plain copy to be released earlier.
 
 export const conversionLimits = {
-  /** Blocks in one query for which of them the members have. */
+  /** The number of blocks in one query that asks the members which blocks they have. */
   blocksProbed: 1_024,
   /** Blocks that are read or fetched at a time, each of up to 2 MiB. */
   blocksAtOnce: 8,

@@ -74,7 +74,8 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
     ...(pending ? [{ put: pendingKey(writer), value: pending }] : []),
     setRelocation(writer, relocationOf(table, writer)),
   ])
-  // Drop the locations of plain blocks in these files. The private folder records them again under its hidden CIDs.
+  // Drop the locations of plain blocks in these files. The private folder records them again under its own local names
+  // for the blocks.
   for (const some of groupsOf(new FileIndex(table, writer).all(), folderLimits.editsAtOnce))
     await store.references.forget(some.map(({ path }) => join(options.path!, path)))
   await moveProgress(deps, successor, options)
@@ -84,8 +85,8 @@ async function attachDirectory(deps: ConversionDeps, successor: Successor, optio
 }
 
 /**
- * Carries over the last state that the directory had fully applied. A partial directory follows renames from that
- * state.
+ * Carries over the last state that the directory had fully applied. A directory with only selected paths needs that
+ * state to notice that they were renamed.
  */
 async function moveProgress(
   { store }: ConversionDeps,

@@ -24,8 +24,9 @@ export function futureReaders({ membership, private: { deps } }: ConversionDeps)
 }
 
 /**
- * Creates the private folder and copies the blocks into it. A failure leaves only garbage and an empty folder, which
- * the next attempt reuses. `commit` runs while the copied blocks are leased. Throws DISK_FULL.
+ * Creates the private folder and copies the blocks into it. A failure leaves only unreferenced blocks and an empty
+ * private folder; the next attempt reuses that folder. `commit` runs while the copied blocks are leased. Throws
+ * DISK_FULL.
  */
 export async function copyFirst(
   deps: ConversionDeps,

@@ -62,7 +62,10 @@ export class Successor {
     })
   }
 
-  /** Undefined if groups list every block of the state, and machines that answer now have proven all their copies. */
+  /**
+   * What the encrypted copies still wait for. Undefined if groups list every block of the state, and machines that
+   * answer now have proven all their copies.
+   */
   async unproven(): Promise<Obstacle | undefined> {
     const { state, replication } = await this.open()
     if (!state.cid) return undefined

@@ -69,7 +69,8 @@ class Plan implements Repair {
   }
 
   /**
-   * Writes the refs that only the losing `packed-refs` has as loose refs. False if it must stay an ordinary conflict.
+   * Writes the refs that only the losing `packed-refs` has as loose refs. False if that file must stay an ordinary
+   * conflict.
    */
   async #unpack(copy: GitFile): Promise<boolean> {
     const repository = this.#repository

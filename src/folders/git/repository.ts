@@ -24,7 +24,10 @@ export interface RepositoryDeps {
   read: (content: { cid: CID; sizeBytes: number }) => Promise<Buffer>
 }
 
-/** Git directories that differ between two states, with their path prefixes. Bare ones and submodules have any name. */
+/**
+ * Git directories that differ between two states, with their path prefixes. They are recognized by their entries, since
+ * those of bare repositories and submodules are not named `.git`.
+ */
 export async function* changedRepositories(
   nodes: Nodes,
   before: Directory | undefined,

@@ -37,7 +37,7 @@ interface Folder {
   }
   readonly others: readonly Head[]
   readonly isKnown: boolean | undefined
-  /** The head is published once a day even if it has not changed. */
+  /** True if the head must be published once a day even if it has not changed. */
   readonly needsDailyHead: boolean
 }
 
@@ -104,7 +104,7 @@ export class HeadPublisher extends WakeableWorker {
 
   /**
    * Brings the published head up to date before heads are listed. It may publish twice: a private folder's head names
-   * the last state that was added to the groups, which the checkpoint changes.
+   * the last state that was added to the groups, and `pushes.checkpoint` may add a later state.
    */
   async #prepareListing(): Promise<void> {
     const { pushes } = this.#folder.replication
@@ -116,7 +116,7 @@ export class HeadPublisher extends WakeableWorker {
     return this.#published !== '' && this.#folder.replication.head().grouped?.equals(this.#publishedGrouped) === false
   }
 
-  /** Never throws. If it fails, the worker retries. */
+  /** Publishes a withheld head now. Never throws; after a failure, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
     // The previous process may have exited while withholding a head. `#noted` is empty for a view (a folder opened
@@ -172,7 +172,10 @@ export class HeadPublisher extends WakeableWorker {
     return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
   }
 
-  /** How long to delay the head. A state that no machine has published is delayed only within a series of commits. */
+  /**
+   * How long to delay the head. A state that no machine has published is delayed only within a series of commits, or if
+   * it was sent directly to the other machines (replication/pushes.ts).
+   */
   #waitMs(root: CID, hasSameFacts: boolean): number {
     const { others, options, replication } = this.#folder
     const mayWithhold =

@@ -79,7 +79,10 @@ export class HeadSubscriber extends WakeableWorker {
   /** True once `Writers.confirm` was called, which requires a listing by the worker itself. */
   #isConfirmed = false
   #askedAtMs = Number.NEGATIVE_INFINITY
-  /** The membership event count before the last listing that reached all online members. Only later events can have lost a head. */
+  /**
+   * The membership event count before the last listing that reached all online members. The notification of a head can
+   * have been missed only if the count has changed since.
+   */
   #listedEvents: number | undefined
   #failure: string | undefined
 
@@ -97,7 +100,10 @@ export class HeadSubscriber extends WakeableWorker {
     return this.#failure ?? `has merged the changes of ${this.#joined.size} other machines`
   }
 
-  /** Records a machine's head. Undefined: it has closed the folder and receives no further changes. */
+  /**
+   * Records a machine's head. An undefined `head` means that the machine has closed the folder and receives no further
+   * changes.
+   */
   recordHead(peer: PeerId, head: Head | undefined, wake = this.wake): void {
     if (peer === this.#deps.membership.self) return
     if (head) this.#heads.set(peer, head)

@@ -45,7 +45,8 @@ export class LockedFolder implements BlockReader {
   readonly #deps: LockedFolderDeps
   readonly #options: Abortable
   /**
-   * Blocks created by merging and restoring. They stay in memory, since a private folder's must not reach the store.
+   * Blocks created by merging and restoring. They stay in memory, since a private folder's plaintext must not reach the
+   * store.
    */
   readonly #made = new Map<string, Block>()
   readonly #names = lazy(() => this.#readNames())
@@ -72,7 +73,7 @@ export class LockedFolder implements BlockReader {
     throw new FoldersError('VERSION_UNAVAILABLE', why)
   }
 
-  /** Undefined if the block is not a state, or if this machine lacks the block or its key. */
+  /** Reads a locked state. Undefined if its block is unavailable, cannot be decrypted or is not a state. */
   async read({ subject, seenMs }: LockedState): Promise<Seen | undefined> {
     const block = await this.#open(subject, codecs.dagCbor)
     try {
@@ -92,7 +93,7 @@ export class LockedFolder implements BlockReader {
   }
 
   /**
-   * Joins the states that had arrived by a time, or returns the first state if none had. Later arrivals may be forged,
+   * Merges the states that had arrived by a time, or returns the first state if none had. Later arrivals may be forged,
    * whatever dates they claim.
    */
   async at(atMs: number): Promise<Seen | undefined> {

@@ -23,7 +23,7 @@ export function pathOfKey(key: string, unescaped: readonly string[] = []): strin
   })
 }
 
-/** Undefined for a path that no key maps to. */
+/** The inverse of `pathOfKey`. Undefined for a path that no key maps to. */
 export function keyOfPath(names: readonly string[]): string | undefined {
   const path = names.join('/')
   if (!path.includes('=s3')) return path

@@ -7,7 +7,7 @@ export interface ListQuery {
   delimiter: string
   /** Only keys and common prefixes that sort after this. If it is a common prefix, nothing below it is listed. */
   after: string
-  /** Items and common prefixes together. */
+  /** The most entries in a page, counting both keys and common prefixes. */
   limit: number
 }
 

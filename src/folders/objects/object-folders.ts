@@ -109,7 +109,10 @@ export class ObjectFolders implements AsyncDisposable {
     }
   }
 
-  /** Takes over settling the commits that their writer has left unsettled. False if the folder has been removed. */
+  /**
+   * Takes over settling (moving into proven groups) the commits that their writer has left staged. False if the folder
+   * has been removed.
+   */
   async adopt(id: string, { name }: Register, signal: AbortSignal): Promise<boolean> {
     const { folders } = this.#deps
     if (name === undefined && folders.private.all().find((one) => one.id === id)?.access !== 'write') return true

@@ -1,5 +1,5 @@
-// The setting for whether a bucket answers reads without a majority. Its record is not strict, so that it can be
-// changed even when only one machine is left.
+// The setting for whether a bucket answers reads without a majority. Writing its record needs no majority, so that it
+// can be changed even when only one machine is left.
 import type { Abortable } from '../../base/abort.ts'
 import type { RecordAccess } from '../registry/records.ts'
 
@@ -13,7 +13,10 @@ interface Folder {
 
 const prefix = 'folder-reads/'
 
-/** Of concurrent settings `strict` wins. It also applies if the record cannot be read. */
+/**
+ * Reads the setting. The result is `strict` if concurrent values differ, if none is set, or if the record cannot be
+ * read.
+ */
 export async function readPolicyOf({ ids, records }: Folder, { signal }: Abortable): Promise<ReadPolicy> {
   const found = await Promise.all(
     ids.map((id) => records.get(prefix + id, { signal }).catch(() => signal?.throwIfAborted())),

@@ -62,7 +62,7 @@ export function objectIn(key: string, row: Row | undefined): ObjectInfo | undefi
   return entry && infoOf(key, entry)
 }
 
-/** Newest first. */
+/** The versions of a key that the file's row has, newest first. A deleted key starts with a delete marker. */
 export function versionsIn(key: string, row: Row | undefined): (ObjectInfo | DeleteMarker)[] {
   const ended = row?.past.filter(({ item, isCopy }) => item.type === 'file' && !isCopy) ?? []
   const past = ended.map((version) => infoOf(key, version)!)

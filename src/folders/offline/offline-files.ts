@@ -1,5 +1,5 @@
-// Stands in for the disk of a folder without a directory, and keeps its selected files in the store. Like a disk, it checks all of
-// them when it opens, and then follows the differences between states.
+// The `FolderDisk` of a folder without a directory: it keeps the selected files in the store for offline use. It checks
+// all of them when it opens, and then follows the differences between states.
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -34,7 +34,7 @@ interface Missing {
   sizeBytes: number
 }
 
-/** Selects every file of a folder without a directory, where an absent selection means no files. */
+/** The path that selects every file. A folder without a directory needs it, since no selection means no files there. */
 export const wholeFolder = '.'
 
 export class OfflineFiles implements FolderDisk {
@@ -45,7 +45,7 @@ export class OfflineFiles implements FolderDisk {
   readonly #stops: ((() => void) | undefined)[]
   #followed: { root: string; top: Directory | undefined; roots: OfflineRoots } | undefined
   #needsCheck = true
-  /** Sizes by path. */
+  /** The sizes of the selected files that are not known to be completely stored, by path. */
   readonly #missing = new Map<string, number>()
   #missingBytes = 0
   /** The missing paths that are to be fetched now: those that have not failed since the last retry. */

@@ -31,7 +31,7 @@ export class ContentFetcher implements BlockReader {
     this.#deps = deps
   }
 
-  /** One block, from the store or from others. Throws what fetching throws. */
+  /** One block, from the store or from other machines. Throws what fetching throws. */
   async get(cid: CID, options: Abortable = {}): Promise<Block> {
     return (await this.#here(cid, options)) ?? (await this.#use(cid, (session) => session.get(cid, options)))
   }

@@ -23,8 +23,8 @@ export class DiskProgress {
   target: CID | undefined
   readonly #deps: Deps
   /**
-   * Paths that were edited since the disk last matched a state, which therefore no longer describes them. The set is not
-   * durable, so a disk that was behind when the last process ended gets a full comparison.
+   * Paths that were edited since a state was last fully written to the disk, and so may differ from that state. The set
+   * is not durable, so a disk that was behind when the last process ended gets a full comparison.
    */
   readonly #edited = new Set<string>()
   /** Paths that an unfinished pass has listed. It may have written them, so they too may differ from that state. */

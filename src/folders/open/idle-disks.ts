@@ -1,4 +1,5 @@
-// Disks that do nothing: that of a folder without a local directory, and that of a paused folder.
+// Implementations of `FolderDisk` that do nothing: one for a folder without a local directory, and one for a paused
+// folder.
 import * as syncAdvice from '../../advice/sync.ts'
 import { FoldersError } from '../errors.ts'
 import type { DiskStatus, FolderDisk } from '../types.ts'

@@ -76,7 +76,7 @@ export class OpenFolder implements AsyncDisposable {
   /** The store through which the folder's blocks are read and written. */
   readonly store: OpenFolderDeps['store']
   readonly access: NonNullable<OpenFolderDeps['access']>
-  /** For a folder without a local directory, this keeps the selected files in the store instead. */
+  /** Synchronizes the local directory. For a folder without one, it keeps the selected files in the store. */
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
@@ -122,7 +122,10 @@ export class OpenFolder implements AsyncDisposable {
     this.#publisher = this.#scope.use(new HeadPublisher(deps, this))
   }
 
-  /** `isNew`: it is being shared right now, so no other machine has a state of it. `before`: the same folder with its last options. */
+  /**
+   * `isNew`: the folder is being shared right now, so no other machine has a state of it. `before`: the previous
+   * instance, if the folder is being reopened with other options.
+   */
   static async open(
     deps: OpenFolderDeps,
     options: OpenFolderOptions,
@@ -271,12 +274,18 @@ export class OpenFolder implements AsyncDisposable {
     return this.#subscriber.catchUpFully(signal)
   }
 
-  /** Records the pending changes of its directory and its mounts, and returns those that a snapshot would lack. */
+  /**
+   * Adds the pending changes of the folder's directory and mounts to its state. Returns findings about the changes that
+   * a snapshot would still lack.
+   */
   async beforeSnapshot(signal: AbortSignal): Promise<FindingInfo[]> {
     return (await this.#deps.beforeSnapshot?.(this, signal)) ?? []
   }
 
-  /** Merges the other machines' states and publishes the result. False if it has a state but none in the groups yet. */
+  /**
+   * Merges the other machines' states and publishes the result. For private folders: false if the folder has a state,
+   * but none of its states is in the groups yet.
+   */
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.mergeHeads(signal)
     if (!this.state.cid) return true
@@ -286,7 +295,7 @@ export class OpenFolder implements AsyncDisposable {
     return Boolean(this.replication.head().grouped)
   }
 
-  /** Throws FOLDER_PAUSED if the user has paused it, and ROLE_REFUSED if this machine may not change it. */
+  /** Throws FOLDER_PAUSED if the user has paused the folder, and ROLE_REFUSED if this machine may not change it. */
   requireRunning(): void {
     this.activity?.note()
     const { name, isPaused } = this.options

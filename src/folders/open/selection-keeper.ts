@@ -1,5 +1,5 @@
-// Makes a partial folder's selection follow renames: finds the new names of selected paths, and stores the new
-// selection.
+// Updates a folder's selection (the paths that this machine synchronizes) after renames: finds the new names of
+// selected paths, and stores the new selection.
 import type { CID } from 'multiformats/cid'
 import type { BlockReader, Table } from '../../core/ports.ts'
 import { FoldersError } from '../errors.ts'

@@ -1,4 +1,5 @@
-// The subpaths that a partial folder keeps on this machine: reading them as users type them, and matching them to the folder's names.
+// A selection is the list of a folder's paths that this machine synchronizes. This file parses the paths as users type
+// them, and matches them to the folder's names.
 
 import * as syncAdvice from '../../advice/sync.ts'
 import { limits } from '../../core/limits.ts'
@@ -8,7 +9,10 @@ import { isName } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory } from '../map/types.ts'
 
-/** Sorted, without duplicates and nested paths. Undefined if one of them is the whole folder. Throws SELECTION_INVALID. Pure. */
+/**
+ * Returns the paths sorted, without duplicates and nested paths. Undefined if one of them is the whole folder. Throws
+ * SELECTION_INVALID. Pure.
+ */
 export function parseSelection(subpaths: readonly string[]): string[] | undefined {
   if (!Array.isArray(subpaths) || subpaths.some((subpath) => typeof subpath !== 'string'))
     throw refusal('the selection must be a list of paths')

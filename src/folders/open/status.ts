@@ -19,7 +19,7 @@ export interface Behind {
   machine: string
   /** Undefined for this machine. */
   peer: PeerId | undefined
-  /** Undefined: not known. */
+  /** The number of files that the machine lacks; undefined if that is not known. */
   files: number | undefined
   bytes: number | undefined
   why: string
@@ -37,7 +37,7 @@ export interface FolderStatus {
   bytes: number
   /** The size of files that other machines have replaced, which are kept here for a while. */
   extraBytes: number
-  /** The number of machines that have it in a directory. */
+  /** The number of machines that have the folder in a directory. */
   machines: number
   /** The machines that are up to date and also have the whole folder in their store. */
   holders: PeerId[]

@@ -30,7 +30,7 @@ export function readersOf({ ledger: { state } }: Pick<AccessDeps, 'ledger'>, fol
   }))
 }
 
-/** Returns false if the machine had this access already. Throws ROLE_REFUSED. */
+/** Sets a machine's access to a folder. Returns false if it had this access already. Throws ROLE_REFUSED. */
 export async function setAccess(
   { ledger, keys }: AccessDeps,
   folder: PrivateFolder,

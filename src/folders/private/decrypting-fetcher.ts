@@ -1,5 +1,6 @@
-// Fetches the blocks of a private folder by their plaintext CIDs, without ever sending one. Each is looked up in the folder's
-// index, asked for by its sealed name, verified, decrypted, verified again and stored under its hidden name.
+// Fetches the blocks of a private folder by their plaintext CIDs, without sending those CIDs. Each block is looked up
+// in the folder's index, requested by its sealed name (the CID of its ciphertext), verified, decrypted and verified
+// again. Blocks that are kept go into the folder's `HiddenStore`.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { eachOf } from '../../base/parallel.ts'

@@ -5,20 +5,20 @@ const hourMs = 3_600_000
 export const privateLimits = {
   /** Blocks that are read at a time to be encrypted or decrypted: enough to hide the disk's latency. */
   blocksAtOnce: 8,
-  /** How often the sealed names and aliases of deleted blocks are removed. A sweep reads all of them. */
+  /** How often the index entries and aliases of deleted blocks are removed. A sweep reads all of them. */
   sweepMs: 24 * hourMs,
   /**
    * An alias (a sealed CID's link to its plaintext block) is added just before that block is stored. An alias without
    * plaintext is therefore rechecked after this long before it is removed.
    */
   aliasGraceMs: 600_000,
-  /** How long a read-only machine waits for a writer to accept changes that only its own state has. */
+  /** How long a read-only machine waits for a writer to accept changes that only the read-only machine's state has. */
   rejectedMs: 60_000,
   /** A recovery abandons a holder that sends nothing for this long. The holder may be fetching blocks from others. */
   holderSilenceMs: 5 * 60_000,
   /**
-   * Blocks that a holder checks in a recovery drill between two keep-alive frames. At 100 disk seeks a second they
-   * take 20 seconds.
+   * Blocks that a holder checks in a recovery drill (a test of a kit) between two keep-alive frames. At 100 disk seeks
+   * a second they take 20 seconds.
    */
   drillBlocks: 2_048,
 } as const

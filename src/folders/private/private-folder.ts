@@ -136,7 +136,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
       ...this.#deps,
       ...{ access, store, fetcher, records, table },
       pins: sealedPins(pins, this.sealing),
-      // Only members that run a potluck without groups need the size of a whole state.
+      // A stub: the size of a whole state is needed only for members without groups, which never hold private folders.
       measure: async () => 0,
       requireContent: (puts, options) => this.#requireContent(puts, options),
       openDisk: (state, options) => openDisk({ store, table }, state, options),

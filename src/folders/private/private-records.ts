@@ -51,7 +51,7 @@ export class PrivateRecords extends FolderRecords {
 
   override async heads(id: string, options: HeadsOptions = {}): Promise<Head[]> {
     const { self, log } = this.#deps
-    // Take a copy, since a newer head may arrive while the list is read.
+    // Copy the known heads first, since a newer head may arrive while the list is read.
     const before = new Map(this.#newest)
     const listed = new Map((await super.heads(id, options)).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)

@@ -46,7 +46,7 @@ export class RecoveredRecords {
     return [...this.#heads.values()]
   }
 
-  /** False for a folder that may never have had a file list. */
+  /** True if a head or the folder's definition shows that the folder has had files. */
   get hasFiles(): boolean {
     const origins = this.#definitions.flatMap((value) => decoded(definitions, value)).map(({ origin }) => origin)
     return this.hasLockedHead || this.#heads.size > 0 || origins.some((origin) => origin?.hasEntries)

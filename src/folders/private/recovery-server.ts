@@ -29,14 +29,14 @@ export interface RecoveryServerDeps extends Omit<UngroupedDeps, 'folders'> {
    */
   isMember: boolean
   /**
-   * Set on a storage machine that is leaving or contributes no space. It still serves its blocks, but a drill must not
-   * count them.
+   * Set on a storage machine that is leaving or contributes no space. It still serves its blocks, but a drill (a test
+   * of the kit) must not count them.
    */
   isLettingGo?: boolean
   records: Records
   /**
    * The setting `lock.rescue`: serve locked folders even to a revoked key. Only this machine's user can tell whether
-   * the owner or a thief has revoked it.
+   * the key was revoked by its rightful user or by an attacker.
    */
   rescues: boolean
 }
@@ -169,7 +169,8 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
 }
 
 /**
- * Sends a folder's settings and heads. Returns this machine's ungrouped data; undefined if it serves only locked data.
+ * Sends a folder's settings and heads. Returns the data that is here but not in the groups yet; undefined if this
+ * machine serves only locked data.
  */
 async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: string, options: Abortable) {
   const { records, ledger, isMember, folders } = deps
@@ -186,7 +187,7 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
     isRemoved: definition.siblings.length > 0 && valuesOf(definition).length === 0,
     ungrouped: undefined,
   })
-  // Listing the heads makes the writers take a checkpoint, which publishes their pushed edits.
+  // Listing the heads makes the writers add their latest small edits to the groups and publish them.
   await records.list(`folder-head/${id}/`, options).catch(() => options.signal?.throwIfAborted())
   const heads: { peer: PeerId; sealed: Uint8Array }[] = []
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {

@@ -30,7 +30,7 @@ const sealedRecord = bytes('record', limits.recordValueBytesMax)
 const sealedRecords = list('list of records', sealedRecord, limits.recordSiblingsHeldMax)
 
 const frame = rows('frame', 'kind', {
-  /** The key belongs to no folder here, or the machine that printed it was revoked. */
+  /** The key belongs to no folder here, or the kit or the machine that printed the key was revoked. */
   refused: { isRevoked: flag },
   /** The ledger statement that created the folder. */
   folder: { statement: bytes('statement', ledgerLimits.statementBytesMax) },

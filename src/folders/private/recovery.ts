@@ -40,7 +40,7 @@ export interface Source extends Abortable, Reporting {
   rejected?: ReadonlySet<string>
   /** Takes the locked state that a holder had at this time, in place of the newest. */
   atMs?: number | undefined
-  /** One for each holder, the best first. Each passes its stream to `receive`. */
+  /** One function for each holder, the best holder first. Each passes that holder's stream to `receive`. */
   holders: ((receive: (next: NextFrame) => Promise<void>) => Promise<void>)[]
 }
 
@@ -58,7 +58,7 @@ export interface Recovered {
 
 export const lockedText = 'the machines that store the folder have newer changes that this key does not open'
 
-/** In the table of a recovered folder: the ID that it had before. */
+/** The table row in which a recovered folder stores the ID that it had in its former cluster. */
 const sourceRow = 'recovered-from'
 
 /** Reads a stream up to its keys. Throws RECOVERY_REFUSED, FOLDER_INVALID, and what the channel throws. */
@@ -166,7 +166,7 @@ class Download {
   #doneBytes = 0
   #altered = 0
   #locked = 0
-  /** Blocks that the last holder could not give. */
+  /** The number of blocks that the last holder could not send. */
   #absent = 0
 
   constructor(folders: AllFolders, source: Source, { store }: PrivateFolder) {

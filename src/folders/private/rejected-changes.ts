@@ -1,6 +1,7 @@
-// Removes changes that no writer has accepted from the state of a read-only machine. They are its own last writes before it lost
-// write access, or those of another former writer. Nobody merges such a state, so it would differ from the others' for ever.
-// The machine takes the writers' state again; its files stay, and those that differ become local changes.
+// Removes changes that no machine with write access (a writer, in this file) has accepted from the state of a read-only
+// machine. They are that machine's own last writes before it lost write access, or those of another former writer.
+// Nobody merges such a state, so it would differ from the others' for ever. The machine takes the writers' state again;
+// its files stay, and those that differ become local changes.
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { mergeable } from '../heads/subscriber.ts'

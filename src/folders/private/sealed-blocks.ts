@@ -1,6 +1,6 @@
 // The store as other machines see it once there are private folders. A sealed block that has an alias (a link to its
 // stored plaintext) is encrypted when it is read, so a reader holds, serves and proves ciphertext without storing it.
-// The plaintext itself, which is stored under hidden CIDs, does not exist in this view.
+// The plaintext itself, which is stored under secret local CIDs (hidden-store.ts), does not exist in this view.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -118,7 +118,10 @@ export class SealedBlocks implements BlockStore {
   }
 }
 
-/** Frees ciphertext as soon as it has been sent. Left to the garbage collector, it costs more than the encryption. */
+/**
+ * Frees ciphertext as soon as it has been sent. Leaving that to JavaScript's garbage collector costs more than the
+ * encryption.
+ */
 function ownedMemory(bytes: Uint8Array): LentMemory {
   let holders = 1
   return { bytes, hold: () => void holders++, release: () => void (--holders === 0 && free(bytes)) }

@@ -44,7 +44,7 @@ export function predecessorsIn(row: Row): Entry[] {
   return row.past.slice(0, end === -1 ? undefined : end)
 }
 
-/** `source`: the join of the states that the holders gave. Returns the paths at which an earlier version stands in. */
+/** `source`: the merge of the states that the holders sent. Returns the paths at which an earlier version stands in. */
 export async function substituteEarlier(deps: SubstitutesDeps, source: State): Promise<string[]> {
   const { folder, table, signal } = deps
   const stored = Array.from(table.range({ from: 'substitute/', to: 'substitute0' }), ([, value]) =>

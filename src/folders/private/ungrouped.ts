@@ -1,5 +1,6 @@
-// What this machine has stored of a private folder beyond the states that its heads name: pushed edits, its own last changes and
-// staged commits. It reads only the store, so it also works while the folder is paused or its disk is missing.
+// What this machine has stored of a private folder beyond the states that its heads name: small edits received
+// directly, its own last changes, and commits that are not in groups yet (staged). A recovery sends these too. This
+// class reads only the store, so it also works while the folder is paused or its disk is missing.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Pins } from '../../content/pins/pins.ts'
@@ -29,7 +30,10 @@ export class Ungrouped {
   readonly #deps: UngroupedDeps
   readonly #id: string
   readonly #register: Register
-  /** Set if this machine writes the folder, and no head names its state. Nobody accepts the state of a mere reader. */
+  /**
+   * The folder, if this machine has write access and no head names its state. A read-only machine's state is not sent,
+   * since no other machine would accept it.
+   */
   readonly #writer: PrivateFolder | undefined
   /** The blocks that have been sent, by their plaintext CIDs. */
   readonly #sent: BlockIndex

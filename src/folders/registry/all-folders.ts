@@ -199,7 +199,7 @@ export class AllFolders implements AsyncDisposable {
     return (await this.#plainDefinition(typed, options))?.name
   }
 
-  /** Undefined for a plain folder, and for an unknown one. */
+  /** The private folder with this name or ID. Undefined for a plain or unknown folder. */
   async privateOf(name: string, options: Abortable = {}): Promise<PrivateFolder | undefined> {
     return (await this.#route(name, options)).private
   }
@@ -238,7 +238,10 @@ export class AllFolders implements AsyncDisposable {
     return this.private.all().find((folder) => folder.id === id)?.folders ?? this.plain
   }
 
-  /** Finds a plain folder by name or ID. It lists all, since a lookup could reveal a private folder's name. */
+  /**
+   * Finds a plain folder by name or ID. It lists all plain folders, since a lookup by name could reveal a private
+   * folder's name.
+   */
   async #plainDefinition(typed: string, options: Abortable): Promise<Definition | undefined> {
     const [name, id] = [typed.normalize('NFC'), plainIdIn(typed)]
     let named: Definition | undefined

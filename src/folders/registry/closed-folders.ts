@@ -36,7 +36,10 @@ const left = row('left folder', {
   id: text('id', limits.folderWriterCharactersMax),
   name: text('name', Number.POSITIVE_INFINITY),
   atMs: count('time'),
-  /** It was ended, not just closed. The records cannot show this: in another cluster the name means another folder. */
+  /**
+   * The folder was removed from the cluster, not just closed here. This is stored because the machine may join another
+   * cluster, whose records say nothing about this folder.
+   */
   hasEnded: flag,
 })
 type ClosedFolder = TypeOf<typeof left>
@@ -52,14 +55,14 @@ export function putClosedRow(
   return { put: prefix + id, value: rows.encode({ id, name, hasEnded, atMs: Math.max(0, Math.round(clock.nowMs())) }) }
 }
 
-/** The table operation that removes that record when the folder is reopened. */
+/** The table operation that removes the row of `putClosedRow` when the folder is reopened. */
 export const deleteClosedRow = (id: string): TableOperation => ({ delete: prefix + id })
 
 export function closedRows(table: Table): ClosedFolder[] {
   return Array.from(table.range({ from: prefix, to: 'left0' }), ([, value]) => rows.decode(value))
 }
 
-/** Drops all that this machine keeps of a folder that is not open. */
+/** Releases the state, local snapshots and cached settings of a folder that is not open. */
 export async function forgetFolder(
   { table, store, pins }: Pick<FoldersDeps, 'table' | 'store' | 'pins'>,
   id: string,
@@ -76,7 +79,7 @@ export async function forgetFolder(
 export class ClosedFolders extends WakeableWorker {
   readonly name = 'closed folders'
   readonly #deps: FoldersDeps
-  /** Shared with the code that opens folders. */
+  /** The queue that also serializes opening folders, so that none is released while it is being opened. */
   readonly #turns: Turns
 
   constructor(deps: FoldersDeps, turns: Turns) {
@@ -114,7 +117,7 @@ export class ClosedFolders extends WakeableWorker {
     options: Abortable,
   ): Promise<void> {
     const { records, pins, table } = this.#deps
-    // It may have been restored since, and ended again.
+    // Check again, since a removed folder may have been restored meanwhile.
     const hasEnded = hadEnded && (await records.lacksId(name, id, options))
     if (hasEnded === undefined) return
     const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined

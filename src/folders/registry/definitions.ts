@@ -27,7 +27,10 @@ const definition = map('folder', {
   /** Random, so a folder that is removed and shared again under its name gets a new ID. */
   id: text('id', limits.folderWriterCharactersMax),
   keepMs: count('time'),
-  /** If present, the folder is not merged automatically with another of the same name. */
+  /**
+   * When and by which machine the directory was shared. If present, the folder is not merged automatically with another
+   * of the same name.
+   */
   origin: maybe(origin),
   /** Set if the folder was made private. A machine thus learns of its removal and of its successor together. */
   converted: maybe(converted),
@@ -42,7 +45,7 @@ export const renames = message(renamed, { bytesMax: limits.recordValueBytesMax, 
 /** A folder that the members know. */
 export interface Definition {
   name: string
-  /** Several after a merge: all are one folder. */
+  /** The folder's IDs. It has several after folders were merged. */
   ids: string[]
   keepMs: number
   origin: Origin | undefined
@@ -109,7 +112,7 @@ export function replacedBySharing(known: Definition | undefined): string | undef
   return known?.converted.length ? undefined : known?.version
 }
 
-/** Empty if the value cannot be decoded. */
+/** A list with the decoded value, or an empty list if the value cannot be decoded. */
 export function decoded<T>(message: { decode(bytes: Uint8Array): T }, value: Uint8Array): T[] {
   try {
     return [message.decode(value)]

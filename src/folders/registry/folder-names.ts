@@ -31,7 +31,7 @@ const unknownKeepMs = 100 * 365 * 86_400_000
 
 export class FolderNames implements Worker {
   readonly name = 'names of folders'
-  /** By former name, the folders that got another one since this peer went online. */
+  /** Maps old names to new ones, for the folders that a name collision has renamed since this peer went online. */
   readonly renamed = new Map<string, string>()
   /** Called for each definition that records that a folder was made private. */
   onConverted: (found: Definition) => void = () => {}
@@ -54,7 +54,7 @@ export class FolderNames implements Worker {
     return `${this.#folders.all().length} folders are open here`
   }
 
-  /** For the definition of a folder that this machine shares now. */
+  /** The `origin` field for the definition of a folder that this machine shares now. */
   origin(hasEntries: boolean): Origin {
     const { clock, machine } = this.#deps
     return { atMs: Math.max(0, Math.round(clock.nowMs())), machine: writerPrefix(machine()), hasEntries }
@@ -84,7 +84,10 @@ export class FolderNames implements Worker {
     return areKnown ? whileActive(folderLimits.headsEveryMs) : { next: 'later', delayMs: folderLimits.retryMs }
   }
 
-  /** Rewrites folder records that were lost with their owners. Otherwise nobody could open or remove their groups. */
+  /**
+   * Rewrites folder records that were lost with the members that stored them. Otherwise nobody could open those folders
+   * or remove their groups.
+   */
   async #restoreLost(options: Abortable): Promise<void> {
     const { records, membership, pins } = this.#deps
     const members = new Set<string>(membership.view().members.map(({ peer }) => peer))
@@ -100,7 +103,10 @@ export class FolderNames implements Worker {
     }
   }
 
-  /** Writes the record of a folder that has groups, unless it has one. It gets another name if its own is taken. */
+  /**
+   * Writes the record of a folder that has groups, unless the record exists. The folder gets another name if its own is
+   * taken.
+   */
   async restore({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
     const { records, log } = this.#deps
     const all = await Array.fromAsync(records.list(options))
@@ -138,7 +144,10 @@ export class FolderNames implements Worker {
       .catch((error: unknown) => this.#deps.log.warn(`the folder '${name}' is not updated: ${sentenceOf(error)}`))
   }
 
-  /** Publishes the definitions that were withdrawn for a join, each under a free name. False if some have to wait. */
+  /**
+   * Publishes the definitions that were withdrawn before joining a cluster (withdrawn.ts), each under a free name.
+   * False if some have to wait.
+   */
   async relist(options: Abortable): Promise<boolean> {
     const { table, isJoining } = this.#deps
     if (withdrawnFolders(table).length === 0) return true

@@ -11,13 +11,16 @@ import type { OpenFolderRequest } from './open-options.ts'
 
 export interface FoldersDeps extends OpenFolderDeps, StartOverPorts {
   store: OpenFolderDeps['store'] & Losses
-  /** Which folders are open here. */
+  /** The table of this machine's folder data, including which folders are open here. */
   table: Table
   pins: OpenFolderDeps['pins'] & Pick<Pins, 'restore' | 'pool' | 'history' | 'passed' | 'requireUpgraded' | 'unpin'>
   random: Random
   /** True for an invited machine that has met no member yet, and so cannot tell which names are free. */
   isJoining?: () => boolean
-  /** Runs before a folder of this machine gives up its name to another one. It may run more than once. */
+  /**
+   * Runs before a folder of this machine is renamed because another folder has its name. The callback may run more than
+   * once.
+   */
   beforeRename?: (from: string, to: string) => Promise<void>
 }
 

@@ -197,7 +197,7 @@ export class Folders implements AsyncDisposable {
   async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
     const { clock, records } = this.#deps
     const open = this.get(name)
-    // Right after `folder share`, a small folder is read within moments.
+    // Right after `folder share`, wait for the first scan, which takes only moments for a small folder.
     if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
       const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
       await withDeadline(clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
@@ -247,7 +247,7 @@ export class Folders implements AsyncDisposable {
       if (!open || open.options.path !== undefined) return await this.#join(request, { signal })
       await requireUpgraded(this.#deps.pins, request, { signal })
       this.#requireFree(request, open)
-      // A new writer starts with an empty record of its disk, also after a failed attempt at another path.
+      // A new writer starts with an empty file index, even after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
       const next = { ...open.options, ...request, only: request.only, name, author, isPaused: undefined }
       return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
@@ -343,7 +343,8 @@ export class Folders implements AsyncDisposable {
   }
 
   /**
-   * Attaches a directory from `handOver` to a folder that is open without one. Its index must be in this table already.
+   * Attaches a directory from `handOver` to a folder that is open without one. The directory's file index must be in
+   * this instance's table already.
    */
   adopt(options: OpenFolderOptions): Promise<OpenFolder> {
     return this.#exclusively(options.name, () => this.#reopen(this.need(options.name), options))
@@ -358,7 +359,7 @@ export class Folders implements AsyncDisposable {
       try {
         await withoutState(this.#deps, folder.options, folder.disk)
       } finally {
-        // The stored row has the right options even if that failed halfway.
+        // The stored row has the right options even if `withoutState` failed halfway.
         const row = openRows(this.#deps.table).find((row) => row.name === name)!
         this.#open.delete(name)
         this.#open.set(name, await OpenFolder.open(this.#deps, row, folder.ids))

@@ -62,7 +62,8 @@ export class FolderGuard {
 
   /**
    * Decides whether to close an open folder whose ID is missing from its definition. Returns true if an admin removed
-   * it. Otherwise the definition is written again, as a sibling of any value that replaced it.
+   * the folder. If it is certain that no admin did, the definition is written again, as a sibling of any value that
+   * replaced it.
    */
   async confirmEnd(
     { name, id, keepMs }: { name: string; id: string; keepMs: number },

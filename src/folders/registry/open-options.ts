@@ -19,11 +19,14 @@ export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'sh
   path: string | undefined
   keepMs: number
   writer: string
-  /** The writer ID for changes since the home was restored or the folder got a directory. Default: `writer`. */
+  /**
+   * The writer ID for changes if it differs from `writer`, as after the home directory was restored or the folder got a
+   * directory.
+   */
   author: string | undefined
   /** Nothing is scanned, written or fetched. */
   isPaused?: boolean | undefined
-  /** It is lean only because the disk of the home was full. */
+  /** The folder was made lean automatically, because the store's disk was full. */
   isShort?: boolean | undefined
   /** Opened temporarily for reading. It is not reopened after a restart, publishes no head and runs no workers. */
   isView?: boolean | undefined

@@ -31,7 +31,7 @@ const headShape = map('head', {
   root: cid('CID'),
   machine: text('name of a machine', limits.folderWriterCharactersMax),
   atMs: count('time'),
-  /** Files that are not on the machine's disk yet. */
+  /** The number of files that are not on the machine's disk yet. */
   files: count('number of files'),
   bytes: count('size'),
   why: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
@@ -39,10 +39,10 @@ const headShape = map('head', {
   isWhole: flag,
   /** Why its disk may differ from its state. */
   trouble: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
-  /** Absent if the machine's potluck is too old to change a folder's retention period. */
+  /** The machine applies changes of the folder's retention period. Absent if its potluck is too old for that. */
   readsRetention: maybe(flag),
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
-  /** It is still reading its directory for the first time since it started, so more changes may follow. */
+  /** The machine is still scanning its directory for the first time since it started, so more changes may follow. */
   isScanning: maybe(flag),
   acceptsPushes: maybe(flag),
   // The remaining fields are set only for private folders.
@@ -90,10 +90,16 @@ export interface Head {
   isWhole: boolean
   trouble?: string | undefined
   readsRetention?: boolean | undefined
-  /** Absent if the machine's potluck predates groups, in which case it keeps everything. */
+  /**
+   * How much of the folder the machine stores. Absent if its potluck predates groups, in which case it keeps
+   * everything.
+   */
   keeps?: Keeps | undefined
   isScanning?: boolean | undefined
-  /** Absent before potluck 0.4.0. Heads must not be withheld while such a machine has the folder open. */
+  /**
+   * Whether small edits may be sent directly to the machine. Absent before potluck 0.4.0; while a machine that old has
+   * the folder open, the others must not delay their heads.
+   */
   acceptsPushes?: boolean | undefined
   /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
   grouped?: CID | null | undefined
@@ -164,7 +170,7 @@ export class FolderRecords {
     return this.#records
   }
 
-  /** Undefined if nothing is known of it. Throws KEY_INVALID and what reading a record throws. */
+  /** Reads a folder's definition; undefined if none is known. Throws KEY_INVALID and what reading a record throws. */
   async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
     return definitionOf(await this.#records.get(keyOf(name), options), this.#mayConvert)
   }
@@ -181,8 +187,8 @@ export class FolderRecords {
   }
 
   /**
-   * Replaces the version `before`. Concurrent definitions of this name stay as siblings, because a folder whose ID disappeared would
-   * be closed wherever it is open.
+   * Writes a folder's definition, replacing the record's version `before`. Concurrent definitions of this name stay as
+   * siblings, because a folder whose ID disappeared would be closed wherever it is open.
    */
   async set(
     name: string,
@@ -310,7 +316,10 @@ export class FolderRecords {
     return replaced
   }
 
-  /** True if this machine owns its head's record. Every listing then asks it, so it can delay the write until asked. */
+  /**
+   * True if this machine owns its head's record. Listings of the heads then query this machine, so it can delay
+   * publishing its head until one does.
+   */
   listsOwnHead(id: string, self: PeerId): boolean {
     return this.#records.isOwner(`${headPrefix}${id}/${self}`)
   }
@@ -323,14 +332,19 @@ export class FolderRecords {
     await this.#records.remove(`${headPrefix}${id}/${peer}`, options)
   }
 
-  /** States of the folder that members keep for it. */
+  /**
+   * The CIDs of the folder's states that are listed as pinned, by legacy replication or by a restore from the trash.
+   */
   async pinned(id: string, options: Abortable = {}): Promise<readonly string[]> {
     const { siblings } = await this.#records.get(pinnedPrefix + id, options)
     const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
     return [...new Set(cids)].filter(isCid)
   }
 
-  /** The states that members keep under all its ids, pinned or in groups; the oldest first. */
+  /**
+   * The states that members keep under a folder's IDs: for each ID the pinned states, then those in groups, oldest
+   * first.
+   */
   async kept(ids: Iterable<string>, options: Abortable = {}): Promise<CID[]> {
     const statesOf = async (id: string) => [...(await this.pinned(id, options)), ...(await this.#grouped(id, options))]
     const all = await Promise.all(Array.from(ids, statesOf))

@@ -1,5 +1,5 @@
-// Folders that were open when the peer stopped and cannot be opened now, as when their disk is mounted after the start.
-// Each is reported, and retried until it opens or the user closes it.
+// Tracks the folders that were open when the peer stopped and cannot be opened now, as when their disk is mounted after
+// the start. Each is reported, and retried until it opens or the user closes it.
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Turns } from '../../base/turns.ts'

@@ -14,7 +14,7 @@ export interface FolderHandle extends Disposable {
 }
 
 export interface ViewOptions {
-  /** True if this machine's state has what the reader wants, so that the other machines need not be asked. */
+  /** True if this machine's state has what the caller wants, so that the other machines need not be asked. */
   isKnown?: (folder: OpenFolder) => Promise<boolean>
 }
 

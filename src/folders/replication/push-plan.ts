@@ -19,13 +19,13 @@ export interface PushSituation {
 
 export interface PushPlan {
   targets: PeerId[]
-  /** No member needs the head to learn of the edit. */
+  /** True if all other members are targets, so that none needs the head to learn of the edit. */
   reachesAll: boolean
 }
 
 /**
- * Undefined if the edit must be grouped at once, because that could make a copy on a machine that a push would not
- * reach.
+ * Plans a push. Undefined if the edit must be added to the groups without delay instead, for example because the groups
+ * could then copy it to a machine that a push would not reach.
  */
 export function planPush({
   self,
@@ -35,7 +35,7 @@ export function planPush({
   holders,
   copies,
 }: PushSituation): PushPlan | undefined {
-  // A checkpoint is requested by a listing, which only reaches members that give space.
+  // A checkpoint is requested by listing the folder's heads, which reaches only members that offer space.
   if (!members.some(({ peer, capacity }) => peer === self && capacity > 0)) return undefined
   if (members.some(({ state }) => state === 'leaving')) return undefined
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')

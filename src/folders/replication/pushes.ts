@@ -1,7 +1,7 @@
-// Pushes a small edit of a directory to the other machines in one request, and receives theirs. While every holder has
-// given a receipt for each edit, adding the edits to the groups waits for a checkpoint, which adds them together. A
-// receipt only permits that delay: it never counts as a proven copy. Any other change, a missing receipt, a change of
-// the members or a listing of the heads ends the delay.
+// Pushes a small edit of a directory to the other machines in one request, and receives theirs. While every target (see
+// push-plan.ts) has given a receipt for each edit, adding the edits to the groups waits for a checkpoint, which adds
+// them together. A receipt only permits that delay: it never counts as a proven copy. Any other change, a missing
+// receipt, a change of the members or a listing of the heads ends the delay.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
@@ -25,7 +25,7 @@ interface Series {
   /** The bytes that this machine has pushed. As their author, it is responsible for the checkpoint. */
   sentBytes: number
   isAuthor: boolean
-  /** Pushes without all their receipts. */
+  /** The number of pushes that still lack a receipt. */
   unanswered: number
   cancelTimer: () => void
 }
@@ -62,7 +62,10 @@ export class Pushes implements AsyncDisposable {
     return this.#isEnabled && this.#folder.state.roots.keeps === 'all'
   }
 
-  /** Pushes are off in a cluster with restricted roles, because custody protects only the blocks in groups. */
+  /**
+   * True if this machine may use pushes. Among other cases, they are off in a cluster with restricted roles, because
+   * custody protects only the blocks in groups.
+   */
   get #isEnabled(): boolean {
     const { options, access } = this.#folder
     const { staging, rights } = this.#deps
@@ -211,8 +214,8 @@ export class Pushes implements AsyncDisposable {
   }
 
   /**
-   * Copies a lean file's content into the store: the checkpoint needs it, and the next edit would destroy it. The root
-   * of the write protects the copy until then.
+   * Copies a lean file's content into the store: the checkpoint needs it, and the next edit would destroy it. The
+   * edit's garbage collection root protects the copy until the checkpoint.
    */
   async #copyIntoStore(blocks: readonly CID[], sizeBytes: number): Promise<void> {
     if (blocks.length === 0) return

@@ -24,7 +24,7 @@ import { Pushes } from './pushes.ts'
 import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 export class FolderReplication implements AsyncDisposable {
-  /** They must not run while the folder is paused. */
+  /** The replication workers. They must not run while the folder is paused. */
   readonly workers: readonly Worker[]
   readonly set: FolderSet
   readonly pushes: Pushes
@@ -39,7 +39,10 @@ export class FolderReplication implements AsyncDisposable {
   #hadFiles = false
   /** While true, legacy whole copies still count. That ends when the groups have been proven once. */
   #isMigrating: boolean
-  /** Cached, because `isSafe` is called for many set-aside files in a row. */
+  /**
+   * The last check of other machines' proofs. It is cached, because `isSafe` is called for many replaced files in a
+   * row.
+   */
   #lastProof: { key: string; atMs: number; isProven: Promise<boolean> } | undefined
 
   constructor(folder: OwningFolder, deps: ReplicationDeps) {
@@ -75,7 +78,7 @@ export class FolderReplication implements AsyncDisposable {
     }
   }
 
-  /** Calls back when a state of a private folder has been grouped. */
+  /** Calls back when a state of a private folder has been added to the groups ("grouped"). */
   onGrouped(listener: () => void): void {
     if (this.set.isSealed) this.#scope.defer(this.set.onCovered(listener))
   }
@@ -119,7 +122,9 @@ export class FolderReplication implements AsyncDisposable {
     )
   }
 
-  /** True if other machines have proven copies of all that a state has seen, so that this one may drop its own. */
+  /**
+   * True if other machines have proven copies of every write in a state, so that this machine may drop its own copy.
+   */
   async isSafe(state: State): Promise<boolean> {
     const { store, clock } = this.#deps
     if (this.#isLegacy && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
@@ -137,7 +142,10 @@ export class FolderReplication implements AsyncDisposable {
     return this.set.covered?.equals(this.#folder.state.cid) === true && (await this.set.isProvenElsewhere(1))
   }
 
-  /** Has all machines take their checkpoints and publish the heads that they have withheld. Throws only if it is aborted. */
+  /**
+   * Asks the reachable machines to add their pushed edits to the groups (pushes.ts) and to publish the heads that they
+   * have withheld. Throws only if it is aborted.
+   */
   async requestCheckpoint({ signal }: Abortable): Promise<void> {
     const refresh = (signal: AbortSignal): Promise<void> => this.#folder.refresh(signal)
     await withDeadline(this.#deps.clock, 1.5 * folderLimits.checkpointWaitMs, 'a checkpoint', refresh, {

@@ -26,7 +26,7 @@ export interface OwningFolder extends ReplicatedFolder {
 
 export interface ReplicationDeps extends LegacyReplicationDeps {
   pins: LegacyReplicationDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
-  /** Default: everybody is an admin. */
+  /** The members' roles. By default, every member is an admin. */
   rights?: Rights | undefined
   /** Pushes small edits directly to other machines. That would bypass a bandwidth limit, so it is off under one. */
   staging?: Pick<Calls, 'call'> & {

@@ -1,4 +1,4 @@
-// The files that differ between two states of a folder. Directories with the same content are not read.
+// Lists the files that differ between two states of a folder. Directories with the same content are not read.
 import { type Change, changesOf, newestFirst } from '../map/changes.ts'
 import { compareTexts, isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'

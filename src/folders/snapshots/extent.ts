@@ -76,7 +76,10 @@ function isReturn({ past }: Row, entry: Entry | undefined): boolean {
   return !!entry && past.some(({ item, untilMs }) => untilMs < entry.atMs && isSameContent(item, entry.item))
 }
 
-/** True if, after the mass change, the file got content from before its snapshot back, as by the undo of an earlier one. Pure. */
+/**
+ * True if, after the mass change, the file was restored to content older than the snapshot, as happens when an earlier
+ * mass change is undone. Pure.
+ */
 export function isRolledBack(snapshot: MassSnapshot, { endMs }: Extent, row: Row | undefined): boolean {
   const earlier = row?.past.filter(({ untilMs }) => untilMs < snapshot.atMs) ?? []
   return !!row?.live.some(({ item, atMs }) => atMs > endMs && earlier.some((old) => isSameContent(old.item, item)))

@@ -30,14 +30,14 @@ export function parseLabel(typed: unknown): string {
   return label
 }
 
-/** Such as `monthly-2026-12`, in UTC. */
+/** The label of an automatic snapshot, such as `monthly-2026-12`. Dates are in UTC. */
 export function automaticLabel(kind: Exclude<Snapshot['kind'], 'named'>, nowMs: number): string {
   const [day = '', time = ''] = new Date(nowMs).toISOString().replace(/^\+0*/, '').split('T')
   if (kind === 'massChange') return `mass-change-${day}-${time.slice(0, 8).replaceAll(':', '')}`
   return `${kind}-${day.slice(0, kind === 'monthly' ? -3 : -6)}`
 }
 
-/** The end of the second in which a mass change was noticed. Its label is the only record of that. */
+/** The end of the second in which a mass change was noticed. That time is stored only in its snapshot's label. */
 export function noticedMsOf(label: string): number | undefined {
   const atMs = Date.parse(label.replace(/^mass-change-(.+)-(\d\d)(\d\d)(\d\d)$/, '$1T$2:$3:$4.999Z'))
   return Number.isNaN(atMs) ? undefined : atMs

@@ -8,18 +8,27 @@ export const snapshotLimits = {
   namedMax: 200,
   monthlyMax: 120,
   yearlyMax: 100,
-  /** All scheduled snapshots. More than both schedules together, since a wrong clock or a partition can add some. */
+  /**
+   * The most scheduled snapshots in total. It exceeds `monthlyMax` plus `yearlyMax`, since a wrong clock or a partition
+   * can add some.
+   */
   scheduledMax: 400,
   /** IDs of removed snapshots that fit into a record. A machine that misses more removals brings the oldest back. */
   removalsMax: 2_500,
   /** The longest month and year, so that no snapshot expires early. */
   monthMs: 31 * dayMs,
   yearMs: 366 * dayMs,
-  /** A snapshot that is dated further ahead was taken under a wrong clock, and does not stand for its period. */
+  /**
+   * A snapshot that is dated further ahead was taken under a wrong clock, and does not count as the snapshot of its
+   * month or year.
+   */
   futureMs: dayMs,
   /** How often the schedule is checked. */
   upkeepMs: hourMs,
-  /** Each machine waits this long for each one that ranks before it, so that usually only one takes a scheduled snapshot. */
+  /**
+   * Each machine waits this long, and as long again for each machine with a lower peer ID, so that usually only one
+   * takes a scheduled snapshot.
+   */
   turnMs: 30_000,
 } as const
 
@@ -67,7 +76,10 @@ export const massLimits = {
   buildingFiles: 3,
   buildingMs: 10_000,
   delayMs: 300_000,
-  /** The state before a mass change is kept for this long, and a folder keeps this many. */
+  /**
+   * The state before a mass change is kept for this long, and a folder shares this many such snapshots. A machine keeps
+   * as many more locally.
+   */
   keptMs: 180 * dayMs,
   keptMax: 10,
 } as const

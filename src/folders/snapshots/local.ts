@@ -53,7 +53,7 @@ export class LocalRoots {
     await this.#store.pins.keep(this.#snapshotsName, block.cid, scope)
   }
 
-  /** Oldest first. */
+  /** The stored checkpoints, oldest first. */
   async checkpoints(): Promise<Stored[]> {
     const found: Stored[] = []
     for (const name of this.#store.pins.names(this.#checkpointsPrefix)) {

@@ -133,7 +133,10 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
 }
 
-/** Recognizes the writer ID that restores use. Other changes that are made without a disk share it. */
+/**
+ * Recognizes the writer ID that restores use. Other changes that do not come from a directory use it too, except
+ * commits.
+ */
 export const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
 
 function take(counts: BlockIndex, { item }: FileEntry): boolean {

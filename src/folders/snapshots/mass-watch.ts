@@ -95,7 +95,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     })
   }
 
-  /** False while removing recent versions could destroy the state before a mass change that is not kept yet. */
+  /**
+   * False while removing recent versions could destroy the state before a mass change that has no snapshot yet. It
+   * stays false for at most `massLimits.delayMs`.
+   */
   async allowsRemoval(signal: AbortSignal): Promise<boolean> {
     await this.check(signal)
     const nowMs = this.#deps.clock.monotonicMs()
@@ -152,7 +155,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const noticed = massSnapshots(now).findLast((one) => !known.includes(idOf(one)))
     if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
-    // The earlier state may have been collected.
+    // Garbage collection may have deleted the earlier state.
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
       () => [],
     )

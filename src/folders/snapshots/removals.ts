@@ -14,14 +14,14 @@ import { snapshotLimits } from './limits.ts'
 export interface RemovalsDeps {
   records: Pick<FolderRecords, 'access'>
   membership: Pick<Membership, 'self'>
-  /** Default: everybody is an admin. */
+  /** The members' roles. By default, every member is an admin. */
   rights?: Rights | undefined
   table: Table
 }
 
 const id = text('ID', mapLimits.snapshotIdDigits)
 const removal = {
-  /** Oldest first. */
+  /** The IDs of the removed snapshots, in the order of their removal. */
   removed: list('list of IDs', id, snapshotLimits.removalsMax),
   /** When a mass change was last dismissed, by that admin's clock. */
   dismissedMs: count('time'),
@@ -29,7 +29,7 @@ const removal = {
 const values = message(map('removals', removal), { bytesMax: limits.recordValueBytesMax, refuse: invalid })
 type Removal = ReturnType<typeof values.decode>
 
-/** `sinceMs`: the reading of `PassedTime` when this machine first saw the snapshot. */
+/** `sinceMs`: the elapsed time by `PassedTime` when this machine first saw the snapshot. */
 const observation = row('observation', { id, sinceMs: count('time'), isUndone: flag })
 export type Observation = TypeOf<typeof observation>
 const observed = list('list of snapshots', observation, Number.POSITIVE_INFINITY)

@@ -38,7 +38,10 @@ export class MassReports {
     this.#snapshots = snapshots
   }
 
-  /** Oldest first. Without `isFresh`, the counts of a large change may be some seconds or minutes old. */
+  /**
+   * The current reports, oldest first. Without `isFresh`, the counts of a large change may be some seconds or minutes
+   * old.
+   */
   current(options: Abortable & { isFresh?: boolean } = {}): Promise<Report[]> {
     return this.#turns.run(async () => {
       const open = this.#snapshots.isEmpty ? [] : (await this.#snapshots.list()).filter((one) => this.#isOpen(one))
@@ -84,7 +87,10 @@ export class MassReports {
     )
   }
 
-  /** True if a later mass change began with the same files, so that this one was undone before, perhaps unnoticed here. */
+  /**
+   * True if a later mass change began with the same files, which shows that this mass change had been undone, perhaps
+   * unnoticed here.
+   */
   async #isSuperseded({ snapshot, ids }: Kept, later: readonly Kept[], options: Abortable): Promise<boolean> {
     const deps = { ...this.#deps, nodes: this.#folder.state.nodes }
     for (const other of later) {

@@ -14,7 +14,10 @@ export function schedulesOf({ snapshots = [] }: Pick<State, 'snapshots'>): Sched
   return snapshots.filter(isSchedule)
 }
 
-/** The highest counts apply, so only the removal of an entry lowers them. Undefined if none was ever set. */
+/**
+ * How many monthly and yearly snapshots to keep: the highest counts among the state's schedule entries, so only
+ * removing an entry lowers them. Undefined if the state has no schedule.
+ */
 export function scheduleOf(state: Pick<State, 'snapshots'>): Counts | undefined {
   const all = schedulesOf(state)
   if (all.length === 0) return undefined

@@ -38,7 +38,7 @@ export class FolderSnapshots {
     this.local = new LocalRoots(deps.store, folder.options.id)
   }
 
-  /** Undefined if none was ever set. */
+  /** How many monthly and yearly snapshots are kept. Undefined if no schedule was ever set. */
   get schedule(): Counts | undefined {
     return scheduleOf(this.#current)
   }
@@ -66,7 +66,7 @@ export class FolderSnapshots {
     return lock !== undefined && isInForce(lock, this.#deps.pins.pool.locks.now)
   }
 
-  /** Oldest first. */
+  /** The shared and the local snapshots, oldest first. */
   async list(): Promise<Kept[]> {
     const local = await this.local.snapshots()
     const all = listed([...snapshotsOf(this.#current), ...local])
@@ -176,7 +176,7 @@ export class FolderSnapshots {
     }, options)
   }
 
-  /** Throws ROLE_REFUSED unless all are local, LOCKED, and what writing a record throws. */
+  /** Removes snapshots. For shared snapshots it can throw ROLE_REFUSED, LOCKED and the errors of writing a record. */
   async remove(some: readonly Listed[], options: Abortable): Promise<void> {
     const local = await this.local.snapshots()
     const ids = new Set(some.flatMap(({ ids }) => ids))
@@ -244,7 +244,7 @@ export class FolderSnapshots {
     if (this.#current !== shared.state) await shared.update(async (_, state) => this.withoutRemoved(state), options)
   }
 
-  /** False if some member is outdated. */
+  /** Upgrades the state to the form that can hold snapshots. False if a member's potluck is too old for that. */
   async #upgrade(options: Abortable): Promise<boolean> {
     try {
       await this.#folder.state.requireForm3('keeping the state before a mass change', options)

@@ -8,7 +8,7 @@ import type { OwningFolder, ReplicationDeps } from '../replication/types.ts'
 import { ReleaseIntent } from '../versions/release-intent.ts'
 import { historyOfFolder, overBudget } from './history-size.ts'
 
-/** Measuring takes at most this fraction of the time. */
+/** The largest fraction of the time that the worker spends measuring the size of the versions. */
 const timeShare = 1 / 20
 
 export class HistoryBudget implements Worker {

@@ -53,7 +53,10 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
   return known.get(state)!
 }
 
-/** The versions to drop so that the rest fits: always the oldest of the file whose history is largest. Pure. */
+/**
+ * The versions to drop so that the rest fits. It repeatedly takes the oldest version of the file whose history is
+ * largest. Pure.
+ */
 export function overBudget({ bytes, files }: HistorySize, budgetBytes: number): Set<string> {
   const going = new Set<string>()
   const left = files.map((file) => ({ bytes: file.bytes, versions: file.versions.filter((one) => one.bytes > 0) }))

@@ -98,7 +98,8 @@ export class SpaceWatch implements Worker {
   }
 
   /**
-   * Retries a refused folder if there is more room than before. True if it did, or if the folder no longer needs space.
+   * Retries a refused folder if there is more room than before. True if it was retried, or if the folder no longer
+   * needs space.
    */
   async #retryIfRoom(
     { options: { id }, disk, state }: OpenFolder,

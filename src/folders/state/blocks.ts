@@ -35,8 +35,8 @@ export class StateBlocks {
   }
 
   /**
-   * Runs one change under a lease that protects its new blocks. Calls must not overlap. `given` is a writer to use
-   * instead of a new one, under the caller's lease.
+   * Runs one change under a lease that protects its new blocks. Calls must not overlap. `given` is a `BlockWriter` to
+   * use instead of a new one, under the caller's lease.
    */
   async during<T>(
     {

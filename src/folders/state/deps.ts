@@ -1,5 +1,4 @@
-// What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts, and the parts
-// that work on its store use the same type for it.
+// What the shared state of a folder needs from the rest of the peer. Types only; the state itself is in state.ts.
 
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'

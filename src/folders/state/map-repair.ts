@@ -15,7 +15,7 @@ import type { FoldersDeps } from '../registry/folders-deps.ts'
 
 interface Folders {
   all(): OpenFolder[]
-  /** Opens it again as a new writer without a state. */
+  /** Opens the folder again as a new writer without a state. */
   startOver(folder: OpenFolder): Promise<void>
 }
 
@@ -119,7 +119,8 @@ export class MapRepair extends WakeableWorker implements Disposable {
   }
 
   async #hasSoundState(folder: OpenFolder, signal: AbortSignal): Promise<boolean> {
-    // A state in the groups may be much older. Only a complete directory still has what was written since.
+    // A state in the groups may be much older. Use it only if the whole folder is in a local directory, which still has
+    // the files written since.
     const { path, only } = folder.options
     const kept = path !== undefined && !only ? await this.#deps.records.kept(folder.ids, { signal }) : []
     for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()])

@@ -12,9 +12,9 @@ import type { Directory } from '../map/types.ts'
 type Names = readonly string[]
 
 /**
- * The puts of a move, to be applied in one change, and how many files they move. Each removes only the write that it copies, so
- * an edit that arrives in between is not lost. Throws FOLDER_PATH_UNKNOWN, TARGET_EXISTS, OPTION_CONFLICT
- * and NAME_INVALID.
+ * The puts of a move, to be applied in one change, and how many files they move. Only the versions that are copied to
+ * the target are removed from the source, so an edit that arrives in between is not lost. Throws FOLDER_PATH_UNKNOWN,
+ * TARGET_EXISTS, OPTION_CONFLICT and NAME_INVALID.
  */
 export async function planMove(
   nodes: Nodes,

@@ -1,5 +1,5 @@
-// Tracks the states that other machines have published. Each is merged once; an invalid one is refused and not read again. The sender
-// may be faulty or malicious, so values that could harm this machine are corrected here.
+// Tracks the states that other machines have published. Recent states that were merged, or refused as invalid, are not
+// read again. The sender may be faulty or malicious, so values that could harm this machine are corrected here.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
@@ -54,7 +54,7 @@ export interface ExpiryChecks {
   noteArrival(endMs: number): Promise<void>
 }
 
-/** Joins another machine's state without letting its clock shorten the life of any version. */
+/** Merges another machine's state without letting its clock shorten the life of any version. */
 export async function joinChecked(
   deps: DirectoriesDeps,
   [own, other]: readonly [State, State],

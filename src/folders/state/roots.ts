@@ -1,5 +1,6 @@
 // The roots with which a folder's state is protected from garbage collection. A machine with the whole folder keeps
-// everything below them. A lean, partial or directory-less one keeps only metadata, and its own writes until they are in groups.
+// everything below them. If the folder is lean, has only selected paths or has no directory, the machine keeps only
+// metadata, and its own writes until they are in groups.
 
 import type { CID } from 'multiformats/cid'
 import type { Keeps } from '../../content/pins/folder-set.ts'
@@ -13,7 +14,7 @@ export interface RootsOptions {
   id: string
   /** Identifies the index of this machine's disk. */
   writer: string
-  /** Default: all. */
+  /** How much of the folder this machine stores. Default: `all`. */
   keeps?: Keeps
 }
 
@@ -66,7 +67,10 @@ export class StateRoots {
     return new Map(this.#pins.names(this.#names.written).map((name) => [name, this.#pins.kept(name)!]))
   }
 
-  /** A block that links to written content, if that needs a root of its own. */
+  /**
+   * A block that links to written content, to serve as its root. Undefined if there is no content, or the state's root
+   * keeps it.
+   */
   listOf(contents: readonly CID[]): Block | undefined {
     return this.keeps !== 'all' && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
   }

@@ -16,7 +16,7 @@ import { readState, type StateDeps } from './state.ts'
 export interface StartOverPorts {
   /**
    * Throws FOLDER_PAUSED unless the folder's directory is there. Once the file index is gone, the bare mount point of a
-   * missing disk would be mistaken for it.
+   * missing disk would be mistaken for that directory.
    */
   requireDirectory?: ((table: Table, options: OpenFolderOptions) => Promise<void>) | undefined
 }

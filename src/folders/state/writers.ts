@@ -1,6 +1,7 @@
-// Chooses the writer ID under which this machine changes a folder. A home that was rolled back cannot know how far it had counted,
-// and other machines would take a repeated dot for a write that they have replaced. So each run of the process adds a random suffix
-// to its ID, unless all members have confirmed in this run that they know of no later write.
+// Chooses the writer ID under which this machine changes a folder. A home directory that was rolled back cannot know
+// how far it had counted, and other machines would take a repeated dot for a write that they have replaced. So each run
+// of the process adds a random suffix to its ID, unless all members have confirmed in this run that they know of no
+// later write.
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
@@ -25,7 +26,7 @@ export type WriteKind = '' | 'r' | 's'
 /** The random part of a writer ID, which identifies the machine even after it is renamed. */
 const tailOf = ({ writer, author = writer }: Identity): string => author.replace(/^.*~/, '~')
 
-/** Undefined for another machine's writer. */
+/** Extracts the run's suffix and the `WriteKind` from a writer ID. Undefined for another machine's ID. */
 function parseWriter(identity: Identity, writer: string): { run: string; kind: string } | undefined {
   const tail = tailOf(identity)
   const at = writer.lastIndexOf(tail)
@@ -53,7 +54,7 @@ export class Writers {
   readonly #jumps: SleepWatch
   /** For each writer ID used in this run, its counter before the first use. */
   readonly #countsBefore = new Map<string, number>()
-  /** What the state had seen when it was opened. */
+  /** The state's version vector when it was opened. */
   #opened: Vector | undefined
   #run: string | undefined
   #isConfirmed = false

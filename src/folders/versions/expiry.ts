@@ -120,14 +120,17 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     this.#claimedMs = keepMs
   }
 
-  /** True if this machine must not expire versions by its own clock: it is no admin, and one has the folder open. */
+  /**
+   * True if this machine must not expire versions by its own clock: it is not an admin, and an admin has the folder
+   * open.
+   */
   get #isLeftToAdmin(): boolean {
     const { rights, membership } = this.#deps
     if (!rights?.isRestricted || may(rights, membership.self, 'purgeVersions')) return false
     return this.#folder.others.some(({ peer }) => may(rights, peer, 'purgeVersions'))
   }
 
-  /** Undefined if no versions are due for deletion. */
+  /** The cutoff: versions that ended before it have expired. Undefined if none are due for deletion. */
   async #expiredBeforeMs(): Promise<number | undefined> {
     const { state, retention } = this.#folder
     const { clock, pins } = this.#deps

@@ -28,7 +28,7 @@ interface Folders {
   write<T>(name: string, signal: AbortSignal, change: (folder: OpenFolder) => Promise<T>): Promise<T>
 }
 
-/** With the ID of the folder under which it was found. */
+/** A holder's snapshot, with the folder ID under which it was found. */
 type Found = Snapshot & { id: string; source: Source; manifests: readonly CID[] }
 
 export class FolderHistory {
@@ -118,7 +118,10 @@ export class FolderHistory {
     return states.length > 0 ? { states, completeMs: knownMs - folderLimits.snapshotLagMs } : undefined
   }
 
-  /** Uses the first readable snapshot after `atMs`. It has the earlier versions too, and later ones may be damaged. */
+  /**
+   * Uses the first readable snapshot after `atMs`. Its state has the earlier versions too, and later snapshots may be
+   * damaged.
+   */
   async #after(
     folder: OpenFolder,
     found: readonly Found[],

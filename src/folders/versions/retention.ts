@@ -12,11 +12,11 @@ import { type FolderRecords, type Head, type RetentionSetting, retentionSettings
 export interface RetentionDeps {
   records: FolderRecords
   table: Table
-  /** Default: everybody is an admin. */
+  /** The members' roles. By default, every member is an admin. */
   rights?: Rights | undefined
 }
 
-/** Omitted fields stay unchanged. A budget of 0 removes the budget. */
+/** Omitted fields stay unchanged. `historyMaxBytes` is the budget, a size limit for earlier versions; 0 removes it. */
 export interface RetentionChange {
   keepMs?: number | undefined
   historyMaxBytes?: number | undefined
@@ -24,7 +24,10 @@ export interface RetentionChange {
 
 export const retentionKey = (id: string): string => `retention/${id}`
 
-/** Of concurrent changes the longest period and the largest budget win. One by a machine that is not an admin counts only if it lengthens. Pure. */
+/**
+ * Of concurrent changes the longest period and the largest budget win. A change by a machine that is not an admin
+ * counts only if it does not shorten the period. Pure.
+ */
 export function chooseRetention(
   settings: readonly AuthoredRetention[],
   presentMs: number,
