@@ -236,7 +236,7 @@ export class Committer {
       onStaged()
       await sleep(clock, commitTimes.settleMs / 5, signal)
     }
-    const why = `earlier writes to this folder have too few copies yet; ${folderAdvice.seeStatus}`
+    const why = `this write timed out waiting for earlier writes to the folder to get enough copies; ${folderAdvice.seeStatus}`
     throw new PinsError('COPIES_UNAVAILABLE', why, { retryable: true })
   }
 

@@ -66,7 +66,9 @@ export class MinorityReads {
     const isMerged = withDeadline(clock, commitTimes.minorityMergeMs, 'merging', merge, { signal: stopped }).then(
       () => true,
       (error: unknown) => {
-        log.debug(`the last commits of '${this.#folder.options.name}' are not on this machine: ${sentenceOf(error)}`)
+        log.debug(
+          `the last commits of '${this.#folder.options.name}' could not be merged on this machine: ${sentenceOf(error)}`,
+        )
         return false
       },
     )

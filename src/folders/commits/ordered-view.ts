@@ -128,7 +128,7 @@ export class OrderedView {
       })
     }
     this.#deps.log.warn(
-      `no member has the last commit of ${position.writer} in the folder '${options.name}'; it is lost`,
+      `no member has the last commit of ${position.writer} in the folder '${options.name}'; that commit is lost`,
     )
     this.#lost.set(position.state.toString(), await this.#mergeEarlier(register, position, signal))
   }
@@ -158,6 +158,6 @@ const passedOn = new Set(['FOLDER_UNKNOWN', 'FOLDER_PAUSED', 'ROLE_REFUSED', 'QU
 
 export function unavailable(error: unknown): never {
   if (passedOn.has(codeOf(error) ?? '')) throw error
-  const why = `a majority of the folder's machines cannot be used now: ${sentenceOf(error)}`
+  const why = `the request could not be confirmed by a majority of the folder's machines: ${sentenceOf(error)}`
   throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause: error })
 }

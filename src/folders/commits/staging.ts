@@ -138,7 +138,8 @@ export class Staging extends WakeableWorker implements Disposable {
     const roomBytes = contentBytes > 0 ? await this.#roomFor(asked) : 0
     const reserveBytes = asked.mayUseReserve ? 0 : reservedOf((store.heldBytes ?? 0) + roomBytes, reserves.bucket)
     const leftBytes = Math.max(0, roomBytes - reserveBytes - this.#takenBytes())
-    if (contentBytes > leftBytes) return `it needs ${formatSize(contentBytes - leftBytes)} more than is free`
+    if (contentBytes > leftBytes)
+      return `the write needs ${formatSize(contentBytes - leftBytes)} more space than one machine has available for this folder`
     this.#comingBytes += contentBytes
     try {
       using lease = store.lease('staging')

@@ -9,6 +9,7 @@ import { Turns } from '../../base/turns.ts'
 import { runWorkers, type StepResult, WakeableWorker } from '../../base/worker.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Reporting } from '../../core/progress.ts'
+import { counted } from '../../core/units.ts'
 import { levelIn } from '../../network/rights/state.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
 import { closedRows, putClosedRow } from '../registry/closed-folders.ts'
@@ -168,7 +169,7 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   status(): string {
-    return `${this.#pending.length} folders are being made private`
+    return `${counted(this.#pending.length, 'folder is', 'folders are')} being made private`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -40,7 +40,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
     })
   }
   if (openRows(table).some(({ id }) => job.ids.includes(id)))
-    throw new Error('the folder could not be opened when this peer started; see its log')
+    throw new Error('the folder could not be opened when this peer started; see the log for the reason')
   for (const id of job.ids) {
     const root = keptState(store.pins, id)
     if (root) await successor.mergePlain(root)

@@ -79,7 +79,7 @@ export async function announce(
   const open = await successor.open()
   if (!(await open.takeOver(signal))) {
     const { cause, why } = await open.replication.status({ signal })
-    if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `its blocks cannot be encrypted: ${why}`)
+    if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `the folder's blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
   // If this machine is lost, other readers can find the state only through its head.

@@ -78,7 +78,7 @@ export class HeadPublisher extends WakeableWorker {
   }
 
   status(): string {
-    return this.#published === '' ? 'no state has been published yet' : 'publishes every change to the other machines'
+    return this.#published === '' ? 'no state has been published yet' : 'publishes changes to the other machines'
   }
 
   step(signal: AbortSignal, { isUrgent = false } = {}): Promise<StepResult> {

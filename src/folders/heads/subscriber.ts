@@ -10,6 +10,7 @@ import type { FolderSet } from '../../content/pins/folder-set.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import type { Arrival } from '../open/arrival.ts'
@@ -97,7 +98,7 @@ export class HeadSubscriber extends WakeableWorker {
   }
 
   status(): string {
-    return this.#failure ?? `has merged the changes of ${this.#joined.size} other machines`
+    return this.#failure ?? `has merged the changes of ${counted(this.#joined.size, 'other machine')}`
   }
 
   /**

@@ -53,7 +53,8 @@ export class ObjectFolders implements AsyncDisposable {
     this.workers = [
       workerOf(
         'settling',
-        () => `${counted(this.#unsettled.size, 'bucket has', 'buckets have')} writes that are only staged`,
+        () =>
+          `${counted(this.#unsettled.size, 'bucket has', 'buckets have')} recent writes that are not in proven groups yet`,
         (signal) => this.#settle(signal),
       ),
       workerOf(
@@ -155,7 +156,9 @@ export class ObjectFolders implements AsyncDisposable {
       const isLeft = await this.committerOf(folder)
         .settle(signal)
         .catch((error: unknown) =>
-          log.debug(`the commits of '${folder.options.name}' are not settled: ${sentenceOf(error)}`),
+          log.debug(
+            `could not confirm that the groups of '${folder.options.name}' have its recent commits: ${sentenceOf(error)}`,
+          ),
         )
       if (isLeft) this.#unsettled.add(folder)
     }

@@ -8,6 +8,7 @@ import { whileActive } from '../../base/worker.ts'
 import { unixfsOf } from '../../content/files/unixfs/unixfs.ts'
 import { codecs } from '../../core/block.ts'
 import type { Losses } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
 import { Selection } from '../disk/selection/selection.ts'
 import { folderLimits } from '../limits.ts'
 import { wantedBetween } from '../map/differences.ts'
@@ -63,7 +64,8 @@ export class OfflineFiles implements FolderDisk {
     const onWork = (wake: () => void): void => {
       this.#wake = wake
     }
-    const status = (): string => `${this.#missing.size} files are missing`
+    const status = (): string =>
+      `${counted(this.#missing.size, 'selected file is', 'selected files are')} not stored here yet`
     this.workers = [{ name: `offline files of folder ${name}`, status, onWork, step: (signal) => this.#step(signal) }]
   }
 

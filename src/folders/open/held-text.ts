@@ -4,9 +4,9 @@ import * as syncAdvice from '../../advice/sync.ts'
 import type { Held, HoldReason, Problem } from '../types.ts'
 
 export const holdExplanations: Record<HoldReason, string> = {
-  deleted: 'it was deleted from the folder, and was already in this directory',
-  outdated: 'it is an earlier version, and was already in this directory',
-  different: 'it differs from the folder, and was already in this directory',
+  deleted: 'it was deleted from the folder, and was already in this directory when the folder was opened here',
+  outdated: 'it is an earlier version, and was already in this directory when the folder was opened here',
+  different: 'it differs from the folder, and was already in this directory when the folder was opened here',
   suspect: 'its content changed although its size and times did not, so it may be damaged',
   rolledBack: 'this disk seems to have been rolled back since it was last synchronized',
 }

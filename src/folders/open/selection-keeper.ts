@@ -24,7 +24,10 @@ export function selectionKeeper(
     async keep(only) {
       const row = openRows(table).find(({ name }) => name === options.name)
       if (row?.writer !== options.writer || !sameLocalOptions(row, options))
-        throw new FoldersError('FOLDER_PAUSED', 'the folder is being opened with other options')
+        throw new FoldersError(
+          'FOLDER_PAUSED',
+          'the selected paths were not saved, because the folder is being reopened with other options',
+        )
       await table.write([putOpenRow({ ...row, only })])
       options.only = only
     },

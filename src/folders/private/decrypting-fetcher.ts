@@ -223,7 +223,7 @@ class DecryptingSession implements FetchSession {
 }
 
 function unavailable(cid: CID): Error {
-  const why = `no online machine lists block ${cid} of this private folder`
+  const why = `block ${cid} of this private folder cannot be fetched: no online machine lists an encrypted copy of it`
   return new ExchangeError('NO_PROVIDERS', why, { retryable: true })
 }
 

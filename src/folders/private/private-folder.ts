@@ -144,7 +144,10 @@ export class PrivateFolder implements Space, AsyncDisposable {
     this.#opened = { folders, access }
     // After losing access, this machine stops being a preferred holder, and holds groups within its capacity like any
     // other.
-    if (access === 'none') pins.pool.resign(this.id, {}).catch(() => log.debug(`${this.id} still prefers this machine`))
+    if (access === 'none')
+      pins.pool
+        .resign(this.id, {})
+        .catch(() => log.debug(`could not remove this machine from the preferred holders of the folder ${this.id}`))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -164,7 +167,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
     const step = chore({ firstMs: privateLimits.sweepMs / 24, everyMs: privateLimits.sweepMs }, async (signal) => {
       await this.sealing.index.sweep({ signal })
     })
-    return { name: `index of folder ${this.name}`, status: () => 'removes the names of deleted blocks', step }
+    return { name: `index of folder ${this.name}`, status: () => 'removes the index entries of deleted blocks', step }
   }
 }
 

@@ -10,6 +10,7 @@ import { Turns } from '../../base/turns.ts'
 import { chore, runWorkers, type StepResult, WakeableWorker, type Worker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { counted } from '../../core/units.ts'
 import { levelIn, readersIn } from '../../network/rights/state.ts'
 import { privateLimits } from './limits.ts'
 import { PrivateFolder, type PrivateFolderDeps } from './private-folder.ts'
@@ -41,7 +42,9 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
   static async open(deps: PrivateFoldersDeps): Promise<PrivateFolders> {
     const folders = new PrivateFolders(deps)
     const { ledger, membership, log } = deps
-    await folders.current().catch((error: unknown) => log.warn(`a private folder is not open: ${sentenceOf(error)}`))
+    await folders
+      .current()
+      .catch((error: unknown) => log.warn(`a private folder could not be opened: ${sentenceOf(error)}`))
     runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
     folders.#scope.defer(ledger.onChange(() => folders.wake()))
     folders.#scope.defer(membership.onChange(({ view }) => view && !ledger.isEmpty && folders.wake()))
@@ -77,7 +80,7 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
   }
 
   status(): string {
-    return `has the keys of ${this.#open.size} private folders`
+    return `has the keys of ${counted(this.#open.size, 'private folder')}`
   }
 
   async step(): Promise<StepResult> {
@@ -106,6 +109,10 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
       if (found.length > 0) await sleep(clock, privateLimits.aliasGraceMs, signal)
       for (const some of chunksOf(found, limits.tableBatchMax)) await store.aliases.remove(some.filter(isUseless))
     })
-    return { name: 'aliases of private blocks', status: () => 'removes the aliases of deleted blocks', step }
+    return {
+      name: 'aliases of private blocks',
+      status: () => 'forgets the encrypted CIDs of deleted plaintext blocks',
+      step,
+    }
   }
 }

@@ -72,7 +72,8 @@ export async function sourceOf(next: NextFrame, key: RecoveryKey, ring: KeyRing)
   }
   const statement = first.kind === 'folder' ? decodeStatement(first.statement) : undefined
   const id = statement ? folderIdOf(statement) : ''
-  if (!statement || !sameBytes(folderHashOf(id), key.folder)) throw invalid('the data of another key')
+  if (!statement || !sameBytes(folderHashOf(id), key.folder))
+    throw invalid('a folder that does not belong to this recovery key')
   ring.read([statement])
   let frame = await next()
   for (; frame.kind === 'envelope'; frame = await next()) ring.take(id, frame.sealed)

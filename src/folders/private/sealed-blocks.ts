@@ -49,7 +49,11 @@ export class SealedBlocks implements BlockStore {
     // Use a verified read: no other bytes may ever be encrypted under this block's key.
     const plain = await this.#deps.store.get(source.hidden, { ...options, isPassing: true }).catch((error: unknown) => {
       options.signal?.throwIfAborted()
-      throw new StoreError('NOT_FOUND', `block ${cid} can no longer be recreated on this machine`, { cause: error })
+      throw new StoreError(
+        'NOT_FOUND',
+        `encrypted block ${cid} is unavailable: this machine computes it from a plaintext block, which cannot be read`,
+        { cause: error },
+      )
     })
     try {
       return Block.known(cid, source.key.seal(plain.bytes, source.hidden.multihash.digest.subarray(-32)))

@@ -16,6 +16,7 @@ import { equalRights, may } from '../../core/rights.ts'
 import type { Reason } from '../../core/roots.ts'
 import { count, flag, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { closedIndex } from '../disk/index/closed-index.ts'
 import { invalid } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
@@ -94,7 +95,7 @@ export class ClosedFolders extends WakeableWorker {
   }
 
   status(): string {
-    return `${closedRows(this.#deps.table).length} folders were closed here lately`
+    return `the data of ${counted(closedRows(this.#deps.table).length, 'closed or removed folder')} is not released yet`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

@@ -8,6 +8,7 @@ import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import { writerPrefix } from '../map/entries.ts'
@@ -51,7 +52,7 @@ export class FolderNames implements Worker {
   }
 
   status(): string {
-    return `${this.#folders.all().length} folders are open here`
+    return `${counted(this.#folders.all().length, 'folder is', 'folders are')} open here`
   }
 
   /** The `origin` field for the definition of a folder that this machine shares now. */
@@ -141,7 +142,11 @@ export class FolderNames implements Worker {
         if (mustSeparate) await this.#separate(name)
         if (folder && !isListed) await this.#followOrClose(folder, found)
       })
-      .catch((error: unknown) => this.#deps.log.warn(`the folder '${name}' is not updated: ${sentenceOf(error)}`))
+      .catch((error: unknown) =>
+        this.#deps.log.warn(
+          `a rename, merge or removal of the folder '${name}' could not be applied here: ${sentenceOf(error)}`,
+        ),
+      )
   }
 
   /**
@@ -168,7 +173,10 @@ export class FolderNames implements Worker {
     if (!isWaiting()) return false
     return await this.#turns.run(async () => {
       if (!isWaiting())
-        throw new FoldersError('FOLDER_PAUSED', `the folder may have a new name; ${folderAdvice.seeList}`)
+        throw new FoldersError(
+          'FOLDER_PAUSED',
+          `the folder was not removed: it has just been added to the cluster, and may have a new name; ${folderAdvice.seeList}`,
+        )
       await table.write([relisted(name.normalize('NFC'))])
       return true
     })
@@ -289,7 +297,9 @@ export class FolderNames implements Worker {
     await this.#deps.beforeRename?.(from, to)
     if (this.renamed.get(from) === to) return
     this.renamed.set(from, to)
-    this.#deps.log.warn(`the cluster has another folder '${from}', so this one is called '${to}' from now on`)
+    this.#deps.log.warn(
+      `the cluster has another folder '${from}', so this machine's folder is called '${to}' from now on`,
+    )
   }
 }
 

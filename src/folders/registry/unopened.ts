@@ -5,6 +5,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { Turns } from '../../base/turns.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
 import { folderLimits } from '../limits.ts'
 import { OpenFolder } from '../open/open-folder.ts'
@@ -35,7 +36,7 @@ export class UnopenedFolders implements Worker {
   }
 
   status(): string {
-    return `retrying ${this.#byName.size} folders`
+    return `trying again to open ${counted(this.#byName.size, 'folder')}`
   }
 
   all(): Unopened[] {

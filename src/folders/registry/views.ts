@@ -88,7 +88,7 @@ export class FolderViews implements AsyncDisposable {
     view.cancelExpiry = this.#deps.clock.timer(folderLimits.viewIdleMs, () => {
       this.#turns.run(expire).catch((error: unknown) => {
         this.#deps.log.warn(
-          `the file list of the folder '${name}' cannot be released until the next start: ${sentenceOf(error)}`,
+          `the cached file list of the folder '${name}' cannot be released until the next start: ${sentenceOf(error)}`,
         )
       })
     })

@@ -194,7 +194,7 @@ export class LegacyStatePinner implements Worker {
     // the current state meanwhile, so that purged content is released.
     const before = areReliable ? 0 : Math.min(kept.at(-1)?.copies ?? 0, copies() - 1, this.#free())
     const missing = Math.max(0, copies() - machines.length, before)
-    this.#doing = `${machines.length} machines have it open${missing > 0 ? `, and members keep ${missing} more copies` : ''}`
+    this.#doing = `copies on machines that have the folder open: ${machines.length}${missing > 0 ? `; other members are asked to keep ${missing} more` : ''}`
     const now = cid.toString()
     const isMissing = missing > (kept[recent.indexOf(now)]?.copies ?? 0)
     const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)

@@ -171,7 +171,9 @@ export class Pushes implements AsyncDisposable {
     this.#sending
       .run(() => this.#send(edited, plan.targets, series))
       .catch((error: unknown) => {
-        log.debug(`an edit of ${this.#folder.options.name} is grouped at once: ${sentenceOf(error)}`)
+        log.debug(
+          `sending an edit of the folder '${this.#folder.options.name}' directly to the other machines failed, so it is replicated through the groups now: ${sentenceOf(error)}`,
+        )
         this.#end()
       })
   }
@@ -198,7 +200,8 @@ export class Pushes implements AsyncDisposable {
     )
     const cids = [...content, ...(await nodesSince(state.nodes, after.state.top, before.state.top)), after.cid]
     const sizeBytes = cids.reduce((sum, cid) => sum + (store.sizeOf(cid) ?? 0), 0)
-    if (sizeBytes > 2 * folderLimits.pushBytesMax) throw new Error('it changes too much of the file list')
+    if (sizeBytes > 2 * folderLimits.pushBytesMax)
+      throw new Error('the edit and its changes to the file list are too large to send directly')
     series.sentBytes += sizeBytes
     const request = stageRequests.encode({
       ...{ id: options.id, manifests: [], contentBytes, mayUseReserve: false },
@@ -207,7 +210,7 @@ export class Pushes implements AsyncDisposable {
     })
     const push = async (peer: PeerId): Promise<void> => {
       const { receipt } = stageAnswers.decode(await staging!.call(peer, request, { timeoutMs: folderLimits.receiptMs }))
-      if (!after.cid.equals(receipt)) throw new Error(`${peer} gave no receipt`)
+      if (!after.cid.equals(receipt)) throw new Error(`${peer} did not confirm that it has stored the edit`)
     }
     await Promise.all(targets.map(push))
     series.unanswered--

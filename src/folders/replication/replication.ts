@@ -195,7 +195,11 @@ export class FolderReplication implements AsyncDisposable {
   async #mayFetch(signal: AbortSignal, isLarge = false): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder
-    if (options.isPaused) throw new FoldersError('FOLDER_PAUSED', `the folder '${options.name}' is paused there`)
+    if (options.isPaused)
+      throw new FoldersError(
+        'FOLDER_PAUSED',
+        `the folder '${options.name}' is paused on the machine that should fetch this copy`,
+      )
     while (disk.isFetching || (isLarge && this.#awaitsFirstFiles)) {
       this.#yieldingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#yieldingSinceMs >= folderLimits.diskFirstMs) return

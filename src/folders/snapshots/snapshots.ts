@@ -99,9 +99,10 @@ export class FolderSnapshots {
       if (named.length >= snapshotLimits.namedMax)
         throw new FoldersError(
           'SNAPSHOT_INVALID',
-          `a folder can have ${snapshotLimits.namedMax} named snapshots; remove one first`,
+          `a folder can have at most ${snapshotLimits.namedMax} named snapshots; remove one first`,
         )
-      if (!state.top?.files) throw new FoldersError('SNAPSHOT_INVALID', 'the folder has no files to keep')
+      if (!state.top?.files)
+        throw new FoldersError('SNAPSHOT_INVALID', 'no snapshot was taken, because the folder has no files to keep')
     }
     await this.refresh(options)
     check(this.#current)
@@ -266,7 +267,7 @@ export class FolderSnapshots {
   async #secureIfPossible({ signal }: Signaled): Promise<void> {
     await this.#folder.replication.secureContent(signal).catch((error: unknown) => {
       signal.throwIfAborted()
-      const what = `a snapshot of the folder '${this.#folder.options.name}' has files without a copy, and an edit would destroy them`
+      const what = `the files of a new snapshot of the folder '${this.#folder.options.name}' could not all be copied into the store; until other machines have them, editing one can destroy its content in the snapshot`
       this.#deps.log.warn(`${what}: ${sentenceOf(error)}`)
     })
   }

@@ -31,7 +31,7 @@ export class HistoryBudget implements Worker {
   }
 
   status(): string {
-    return 'removes the oldest versions of the largest histories beyond the budget, if there is one'
+    return 'if earlier versions exceed their size limit, removes the oldest versions of the files with the largest histories'
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

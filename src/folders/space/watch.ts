@@ -8,6 +8,7 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import { type DiskSpace, reserveOf, spareOf } from '../../content/store/disk-space.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
+import { counted } from '../../core/units.ts'
 import { folderLimits } from '../limits.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
 import type { LocalOptions } from '../registry/open-options.ts'
@@ -64,7 +65,7 @@ export class SpaceWatch implements Worker {
   }
 
   status(): string {
-    return `${this.#headroom.refused.size} folders wait for space in the store`
+    return `${counted(this.#headroom.refused.size, 'folder waits', 'folders wait')} for space in the store`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -79,7 +80,7 @@ export class SpaceWatch implements Worker {
     ))
       await this.#check(folder, signal).catch((error: unknown) => {
         signal.throwIfAborted()
-        this.#log.debug(`the space for ${folder.options.name} was not checked: ${sentenceOf(error)}`)
+        this.#log.debug(`the space for ${folder.options.name} could not be checked: ${sentenceOf(error)}`)
       })
     this.#isIdle = ids.isDisjointFrom(refused)
     if (!this.#isIdle) return { next: 'later', delayMs: times.fullDiskPollMs }

@@ -68,7 +68,10 @@ export async function requireParents(nodes: Nodes, top: Directory | undefined, n
     const shown = await nodes.shownAt(directory, [name])
     if (!shown) return
     if (shown.item.type !== 'folder')
-      throw new FilesError('TARGET_EXISTS', `'${names.slice(0, level + 1).join('/')}' is a file already`)
+      throw new FilesError(
+        'TARGET_EXISTS',
+        `'${names.slice(0, level + 1).join('/')}' is a file already, so it cannot be a parent directory`,
+      )
     directory = shown.below
   }
 }

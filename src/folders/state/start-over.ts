@@ -46,7 +46,7 @@ export async function withoutState(
 ): Promise<OpenFolderOptions> {
   await requireDirectory?.(table, before)
   log.warn(
-    `the file list of the folder '${before.name}' cannot be used here; it is taken from the other machines again`,
+    `this machine's file list of the folder '${before.name}' is damaged or has rejected changes; it is discarded and taken from the other machines again`,
   )
   const after = { ...before, writer: newWriter(machine(), random), author: undefined }
   await new StateRoots(store.pins, before).leaveDisk()

@@ -158,7 +158,9 @@ export class FolderHistory {
       return true
     } catch (error) {
       signal?.throwIfAborted()
-      log.debug(`a snapshot of ${options.name} cannot be read: ${sentenceOf(error)}`)
+      log.debug(
+        `an earlier state of the folder '${options.name}' that a holder has noted cannot be read: ${sentenceOf(error)}`,
+      )
       return false
     }
   }
