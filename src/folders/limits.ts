@@ -13,7 +13,10 @@ export const folderLimits = {
   absentHeadMs: 3_000,
   /** How often fetching a former member's last state is retried. It may have been lost with that machine. */
   formerHeadMs: 3_600_000,
-  /** The most writer IDs that one machine adds to a folder. Each takes about 25 bytes in every state block. */
+  /**
+   * With this many writer IDs in a folder, a machine starts reusing them. Each takes about 25 bytes in every state
+   * block.
+   */
   ownWritersMax: 256,
   /**
    * A clock jump of this size counts as a restart when a writer ID is chosen. After a shorter jump, the versions in the
@@ -24,18 +27,24 @@ export const folderLimits = {
   earlierStatesMax: 16,
   /** The minimum interval between the heads of successive commits. Each head makes every other machine merge. */
   committedHeadMs: 1_000,
-  /** The most paths and bytes in a pushed edit. More would not arrive within `receiptMs` on a household's uplink. */
+  /**
+   * The most paths and bytes in a pushed edit: one that is sent directly to the other machines. More would not arrive
+   * within `receiptMs` on a household's uplink.
+   */
   pushEditsMax: 16,
   pushBytesMax: 256 * 1024,
   /** The most machines that an edit is pushed to. Its author sends every copy itself. */
   pushTargetsMax: 8,
   /** Pushes that may await their receipts. If edits come faster, appending them to the groups together is cheaper. */
   pushesWaitingMax: 4,
-  /** How long a push waits for its receipts. If any is missing, the edit is grouped and published at once. */
+  /**
+   * How long a push waits for its receipts. If any is missing, the edit is added to the groups and published without
+   * further delay.
+   */
   receiptMs: 1_000,
   /**
    * After this time or size, a checkpoint adds pushed edits to the groups and publishes withheld heads. A checkpoint
-   * costs about as much as four saves.
+   * costs about as much as pushing four edits.
    */
   checkpointMs: 120_000,
   checkpointBytes: 8 * 1024 * 1024,
@@ -47,7 +56,8 @@ export const folderLimits = {
   checkpointWaitMs: 2_000,
   checkpointPollMs: 50,
   /**
-   * After this much of `checkpointWaitMs`, a receiver groups the edits of a private folder in place of their author.
+   * After this much of `checkpointWaitMs`, a receiver adds a private folder's pushed edits to the groups in place of
+   * their author.
    */
   checkpointAuthorMs: 750,
   /** How long a write waits for its head to be published. The write is durable either way. */
@@ -63,7 +73,7 @@ export const folderLimits = {
   /** How long a locked state may take to reach a holder, and how long a command waits for its lock to be announced. */
   lockedStateLagMs: 60_000,
   lockAnnouncedMs: 15_000,
-  /** Locked states in a listing. */
+  /** The most locked states in a listing. */
   lockedStatesListed: 10_000,
   /**
    * For this long after an admin's purge, compacting the groups also ends the holders' custody of what it drops. A
@@ -72,7 +82,10 @@ export const folderLimits = {
   releaseIntentMs: 3_600_000,
   /** How long a change may take to reach the holders, including the skew between their clocks. */
   snapshotLagMs: 60_000,
-  /** Snapshots from one kind of source that are read for a restore. Most are included in the newest. */
+  /**
+   * How many of the states that holders have noted (versions/history.ts) a restore reads from each kind of source. The
+   * newest state includes most of the others.
+   */
   snapshotsRead: 64,
   /** How long opening a folder waits for the comparison with existing files, so that it can report the result. */
   comparisonMs: 10_000,
@@ -103,7 +116,10 @@ export const folderLimits = {
    * The most writer IDs in a folder. Each machine has one, and more for runs in which it could not reach all members.
    */
   writersMax: 10_000,
-  /** Changes in one batch that is read from a disk or written to it. A commit costs as much for one as for many. */
+  /**
+   * Changes in one batch that is read from a disk or written to it. Storing a new state costs about as much for one
+   * change as for many.
+   */
   editsAtOnce: 1_000,
   /** Batches grow up to this many changes, as long as the files of a batch do not exceed `diskLimits.editsBytes`. */
   smallEditsAtOnce: 8_000,
@@ -112,10 +128,14 @@ export const folderLimits = {
   /** How often a folder that is lean for lack of space checks whether it fits again. */
   spaceRecheckMs: 600_000,
   /**
-   * How often members are asked to keep the current state of a changing folder. Each time they compare its whole map.
+   * Legacy replication: how often members are asked to keep the current state of a changing folder. Each time they
+   * compare its whole map.
    */
   copiesEveryMs: 30_000,
-  /** Legacy replication: after this long offline, a machine that is behind is replaced by a member, if possible. */
+  /**
+   * Legacy replication: after this long offline, a machine with an outdated state stops counting as a copy, if another
+   * member can store one.
+   */
   lateMs: 600_000,
   /** How often the data kept for closed folders is checked for expiry. */
   leftEveryMs: 3_600_000,
@@ -137,6 +157,6 @@ export const folderLimits = {
   rulesWaitMs: 5_000,
   /** The longest that fetching earlier versions waits for the current files: the disk may be stuck, or never idle. */
   diskFirstMs: 60_000,
-  /** The longest backoff after a failure to write a file, and the longest sleep of a folder's workers. */
+  /** The longest backoff after a failure to write a file, and the polling interval of some of a folder's workers. */
   retryMostMs: 600_000,
 } as const

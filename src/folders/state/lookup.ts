@@ -1,5 +1,5 @@
-// The queries that a disk makes of the shared state before it reports local changes: the folder's ignore files, and the
-// versions that a path has had.
+// The queries that a folder's disk (`FolderDisk`) makes of the shared state before it reports local changes: the
+// folder's ignore files, and the versions that a path has had.
 
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -24,7 +24,9 @@ import type { Edit, FolderState, Item, PathVersion, SharedLookup, SharedRuleFile
 
 type Source = Pick<FolderState, 'reader' | 'fetchDag'> & { readonly nodes: Nodes; readonly state: State }
 
-/** Content that the caller has kept, because a lean store may not have it any more. */
+/**
+ * Returns the caller's saved copy of an ignore file, since the store of a lean folder may no longer have its content.
+ */
 type SavedContent = (cid: CID) => Uint8Array | undefined
 
 export class StateLookup implements SharedLookup {

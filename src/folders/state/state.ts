@@ -1,6 +1,6 @@
-// The shared state of one folder on this machine. Local edits and remote states are applied one at a time. Each result is durable and
-// protected from garbage collection before listeners are notified. Content is fetched separately from the map, so an unavailable file
-// delays no other.
+// The shared state of one folder on this machine. Local edits and remote states are applied one at a time. Each result
+// is stored and protected from garbage collection before listeners are notified. It is durable by then too, unless it
+// is a commit (see `adopt`). Content is fetched separately from the map, so an unavailable file delays no other.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
@@ -68,7 +68,7 @@ export class SharedState implements FolderState {
   readonly roots: StateRoots
   /** Counts the states that were created here rather than received. */
   authored = 0
-  /** Set if the last change was a small edit. */
+  /** The last change, if it was a small edit. */
   edited: Edited | undefined
   #pushed: Promise<unknown> | undefined
   /** The result of the last commit: a write to a bucket, which a majority has already stored. */
@@ -185,7 +185,10 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Changes the folder without a disk, and returns the new tags. The caller must hold a lease on the new content. */
+  /**
+   * Applies changes that do not come from the local directory, and returns the new tags. The caller must hold a lease
+   * on the new content.
+   */
   async put(given: readonly Put[], options: ChangeOptions & PutOptions = {}): Promise<(string | undefined)[]> {
     await this.#deps.requireContent?.(given, options)
     const paths = given.map(({ names }) => names.join('/'))
@@ -252,7 +255,10 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** A change that is not part of the state until it is adopted. The caller must hold a lease until then. */
+  /**
+   * Builds a draft: a change that is not part of the state until it is passed to `adopt`. The caller must hold a lease
+   * until then.
+   */
   draft(decide: (base: State) => Promise<DraftPut[]>, options: EditOptions, onMade?: OnMade): Promise<Draft> {
     return this.#change(options, async (deps) => ({
       state: this.#state,
@@ -261,8 +267,8 @@ export class SharedState implements FolderState {
   }
 
   /**
-   * Merges a draft into the state. With `isUrgent`, it is published and grouped without the delay of other commits.
-   * After a crash it is recovered from the commit register.
+   * Merges a draft into the state. With `isUrgent`, it is published and added to the groups without the delay of other
+   * commits. After a crash it is recovered from the commit register.
    */
   adopt({ base, state }: Draft, { isUrgent = false } = {}): Promise<void> {
     return this.#change({ isDeferred: true }, async (deps) => {
