@@ -85,7 +85,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
   }
 }
 
-/** Builds new groups for a pin. Undefined if the pin is held whole, or its existing groups are usable. */
+/** Builds new groups for a pin. Undefined if the pin stays ungrouped, or its existing groups are usable. */
 async function groupsFor(
   { pinSets }: Parts,
   cid: CID,

@@ -4,7 +4,8 @@
 // passes again, and is replaced after several failures. An online holder that repeatedly does not answer fails too.
 //
 // There are two schedules. A *round*, about every `auditEveryMs`, audits the pins that have waited longest, and pauses
-// while the cluster is idle. A *batch*, every `batchEveryMs`, audits all pins.
+// while the cluster is idle, unless a pin awaits its first audit or a retry. A *batch*, every `batchEveryMs`, audits
+// all pins that this machine coordinates.
 
 import { CID } from 'multiformats/cid'
 import { chunksOf } from '../../base/parallel.ts'
@@ -146,7 +147,7 @@ export class AuditWorker implements Worker {
     ]
   }
 
-  /** The online members that claim a complete copy. */
+  /** The online members that report a complete copy. */
   #claimants({ answers }: TrackedPin): PeerId[] {
     const { presence } = this.#deps
     return [...answers].flatMap(([peer, { state }]) => (state === 'held' && presence.seesPeer(peer) ? [peer] : []))
@@ -198,7 +199,7 @@ export class AuditWorker implements Worker {
     const { coordinator, clock, log } = this.#deps
     const answer = tracked.answers.get(peer)
     const isUnresponsive = verdict === 'silent' && this.#isUnresponsive(peer)
-    // The holder may have withdrawn its claim during the audit, or the group may have a new manifest.
+    // The holder may have reported its copy incomplete during the audit, or the group may have a new manifest.
     if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
     if (verdict === 'proven') {
       this.#passed++

@@ -40,7 +40,10 @@ export function chooseHolders(walk: readonly Candidate[], copies: number): PeerI
   return chosen
 }
 
-/** True if `chosen` is spread over `zones` as evenly as possible, so that more candidates could not improve it. */
+/**
+ * True if `chosen` is spread over `zones` as evenly as possible, so that more candidates could not improve it. `chosen`
+ * has the zone of each chosen member.
+ */
 export function isEven(chosen: readonly string[], zones: readonly string[]): boolean {
   const taken = new Map(zones.map((zone) => [zone, 0]))
   for (const zone of chosen) taken.set(zone, (taken.get(zone) ?? 0) + 1)

@@ -14,7 +14,7 @@ import { copiesOf, groupPrefix, isTrash, isWanted, offloadersOf, type Pin, pinOf
 import type { Change, PinRecords, Preview } from './ports.ts'
 import { infoOf } from './status.ts'
 
-/** See `Pins.called`. Pins in the trash are returned only if no other pin has the label. */
+/** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */
 export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
   let [kept, removed]: [Pin[], Pin[]] = [[], []]
   for await (const { pins } of pagesOf(deps, options)) {
@@ -31,8 +31,8 @@ function newest(pins: Pin[]): Pin[] {
 
 /**
  * See `Pins.preview`. Each target that is not a holder yet counts with a full copy. That is an upper bound, because
- * blocks that several pins share are copied once. Used space is ignored, but no pin goes to a member whose capacity is
- * smaller than the pin.
+ * blocks that several pins share are copied once. Used space is ignored, but no ungrouped pin goes to a member whose
+ * capacity is smaller than the pin.
  */
 export async function previewAll(deps: Parts, change: Change, options: Abortable): Promise<Preview> {
   const view = viewOf(changedMembers(deps.membership.view().members, change))

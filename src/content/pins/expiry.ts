@@ -1,5 +1,6 @@
-// Decides when a coordinator may end an expired pin request, and when it may remove the record of an ended pin. Both
-// wait for absent members, which may have made writes that have not arrived yet.
+// Decides when a coordinator may end an expired pin request, and when it may remove the record of an ended pin. Absent
+// members may have made writes that have not arrived yet, so ending needs a majority of the voters, and removing waits
+// for all members.
 
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'

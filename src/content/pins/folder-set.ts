@@ -24,7 +24,8 @@ export interface StoredSet extends Disposable {
   /** Asks the coordinators for the copies of each group. */
   states(options: Abortable): Promise<GroupState[]>
   /**
-   * True if online machines have proven all copies of every group, so that other copies of the blocks may be deleted.
+   * True if online machines have proven as many copies of every group as are wanted and possible, so that other copies
+   * of the blocks may be deleted.
    */
   makesRedundant(options: Abortable): Promise<boolean>
   /**
@@ -38,7 +39,10 @@ export interface StoredSet extends Disposable {
 export interface FolderSet extends StoredSet {
   /** Covers each new state with groups, and compacts them. */
   readonly worker: WakeableWorker
-  /** False while the first groups cannot be created, because some member's software is too old for groups. */
+  /**
+   * False while the first groups cannot be created, because some member's software may be too old for groups, or a
+   * holder of the folder's ungrouped pins is offline.
+   */
   readonly isActive: boolean
   /** True if the known records of its groups announce a lock. */
   readonly hasNotices: boolean
@@ -107,7 +111,7 @@ export interface FolderSet extends StoredSet {
 export interface Probed {
   /** Blocks that no member which answered has. */
   absent: CID[]
-  /** False if an online member did not answer. */
+  /** False if some blocks are absent and an online member did not answer. */
   isComplete: boolean
   /** The online members that did not answer. */
   silent: PeerId[]
@@ -116,7 +120,7 @@ export interface Probed {
 export interface Losses {
   /** Returns the blocks that no online member has. */
   absent(blocks: readonly CID[]): Promise<CID[]>
-  /** Members that are away and may have them. */
+  /** Members that are offline or did not answer, and may have the absent blocks. */
   away: PeerId[]
 }
 

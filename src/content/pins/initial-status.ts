@@ -55,7 +55,7 @@ export function isWaitingWorthIt(
   return membership.view().members.filter(({ peer, capacity }) => capacity > 0 && isHere(peer)).length >= copiesOf(pin)
 }
 
-/** Polls a pin's status until it shows no obstacle to the copies, for at most `noRoomAnswerMs`. */
+/** Polls a pin's status until it shows no obstacle to the copies, or `noRoomAnswerMs` has passed. */
 export async function pollInitialStatus(
   { clock }: Pick<Context, 'clock'>,
   readStatus: () => Promise<PinInfo | undefined>,

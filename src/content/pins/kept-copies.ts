@@ -26,7 +26,7 @@ const idOf = ({ reason, key, root }: KeptCopy): string => `${reason} ${key} ${ro
 export class KeptCopies extends WakeableWorker {
   readonly name = 'repairing what was pinned here'
   readonly #deps: Context
-  /** The copies that may be incomplete. `hasFailed`: a repair was tried, and no member had the missing blocks. */
+  /** The copies that may be incomplete. `hasFailed`: a repair was tried and has failed. */
   #doubted = new Map<string, KeptCopy & { hasFailed?: true }>()
   /** Monotonic time of the next pass; undefined if none is needed. */
   #dueMs: number | undefined
@@ -63,7 +63,7 @@ export class KeptCopies extends WakeableWorker {
     this.wake()
   }
 
-  /** A member has come back, and may have what is missing. */
+  /** Brings a pending repair forward. Call it when members change: one that has returned may have the blocks. */
   retry(): void {
     if (this.#dueMs === undefined) return
     this.#dueMs = Math.min(this.#dueMs, this.#deps.clock.monotonicMs() + times.recheckAfterMs)

@@ -10,7 +10,7 @@ export const pinLimits = {
   requestsMax: 64,
   /** Ended requests that a pin keeps as tombstones, so that a coordinator's late write does not revive them. */
   endedRequestsMax: 128,
-  /** Length of a pin request's ID, which is 12 random bytes as text. */
+  /** Maximum length of a pin request's ID: random text, with an optional tag and trash counter. */
   requestIdCharactersMax: 32,
   /** Pins that a search by label returns. */
   labelMatchesMax: 8,
@@ -22,11 +22,11 @@ export const pinLimits = {
    * Bytes of pin records in one message: half of `limits.callBytesMax`, leaving room for one more of the largest size.
    */
   bytesPerMessage: 1 * MiB,
-  /** Blocks in one audit request. Also the minimum number of locally stored pins that one round audits. */
+  /** Blocks in one audit request. A round also audits at least this many locally stored pins, if so many are due. */
   audited: 16,
   /** Consecutive failed audits before a holder is replaced, and unanswered ones before silence counts as failure. */
   auditsFailedMax: 3,
-  /** Under-replicated pins that a coordinator examines to find the most common reasons (up to `reasonsListed`). */
+  /** Under-replicated pins that a coordinator examines to find the main reasons (up to `reasonsListed`). */
   sampledForReasons: 2_000,
   /** Pins without a reachable copy for which `status` lists the lost files. */
   namedDown: 8,
@@ -104,13 +104,13 @@ export const pinTimes = {
   waitingAskedMs: 3_000,
   /** Delay before a failed audit is repeated. By then an honest holder has noticed and reported the missing block. */
   auditRetryMs: 10_000,
-  /** Every copy is audited once in this time, however many there are. */
+  /** Audit rounds are sized so that each online copy is audited about once in this time. */
   proofEveryMs: 6 * 3_600_000,
   /** A coordinator that has not run for this long was suspended: load alone delays it by a few minutes at most. */
   coordinatorSleptMs: 600_000,
   /** Timeout for fetching a block to audit holders with: enough for the largest block over a slow link. */
   auditBlockMs: 60_000,
-  /** A holder whose fetch makes no progress for this long is replaced, as if it were offline. */
+  /** A holder whose fetch makes no progress for this long is replaced. */
   holdStuckMs: 12 * 3_600_000,
   /** A clock that shows an earlier date than this at the first start is certainly behind. */
   clockEarliestMs: Date.UTC(2020, 0, 1),

@@ -1,6 +1,6 @@
-// Withdraws the copies that a lost block has broken. The store does not know which pins list a block, so every copy is
-// compared with the catalog; nothing is fetched and no file data is read. Until that has ended, this peer claims no
-// copy.
+// Finds the replicas that a lost block has broken, and *withdraws* them: marks and reports them as incomplete. The
+// store does not know which pins list a block, so every copy is compared with the catalog; nothing is fetched and no
+// file data is read. During the check, this peer reports no replica as complete.
 
 import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'

@@ -1,6 +1,6 @@
 // The messages between coordinators, holders and other members: DAG-CBOR lists whose first item is the kind. One
-// message covers many pins. Incoming messages are validated field by field; an invalid one throws PIN_INVALID and has
-// no effect.
+// message can cover many pins. Incoming messages are validated field by field; an invalid one throws PIN_INVALID and
+// has no effect.
 
 import { CID } from 'multiformats/cid'
 import { limits } from '../../core/limits.ts'
@@ -83,7 +83,7 @@ const holdRequest = row('pin', {
   pin,
   /** How many other members hold the pin. Pins with the fewest copies are fetched first. */
   others: count('number of holders'),
-  /** Members to fetch it from. */
+  /** Members to fetch the content from. */
   from: list('list of members', peerId, pinLimits.sourcesMax),
   /** The receiver has failed an audit, and must check its whole copy. */
   again: flag,
@@ -122,9 +122,9 @@ const coordinatorReport = row('status', {
   why,
   // Older versions of potluck do not send the following fields.
   cause: maybe(cause),
-  /** Members that could hold it. */
+  /** The number of members that could hold the pin. */
   possible: maybe(count('number of members')),
-  /** Proven copies, including those on members that are away and not replaced yet. */
+  /** Proven copies, including those on offline members that are expected back. 0 if no online member has a copy. */
   copiesWithAway: maybe(count('number of copies')),
   /** The offline members that `copiesWithAway` includes. */
   absent: maybe(list('list of members', peerId, limits.membersMax)),
@@ -172,7 +172,8 @@ const request = rows('request', 'kind', {
   /** Answered with whether the receiver has a pin, or groups of it, in custody. Only admins may ask. */
   custody: { key },
   /**
-   * The receiver applies the ruling and lists its first remaining orphans. Only admins may ask. Refused before 0.4.0.
+   * The receiver applies `ruling`, an admin's decision on one orphan, and lists its first remaining orphans. Only
+   * admins may ask. Refused before 0.4.0.
    */
   orphans: { ruling: maybe(ruled) },
   /** Answered with the last revision of a group that the receiver has completed. Refused before 0.5.0. */
@@ -215,7 +216,7 @@ const answer = rows('answer', 'kind', {
   told: { ...head, reports: perPin(maybe(trimmed(coordinatorReport, 5))) },
   /** Undefined for a block that cannot be read. */
   hashes: { ...head, hashes: perPin(maybe(bytes('hash', 32))) },
-  /** Pins that have too few copies and get no more now, and how many wait for each of the commonest reasons. */
+  /** Pins that have too few copies and get no more now, and how many wait for each of the most serious reasons. */
   waiting: {
     ...head,
     reasons: list('list of reasons', reason, pinLimits.reasonsListed),

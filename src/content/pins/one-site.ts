@@ -1,5 +1,5 @@
-// Which of the pins and folders that this peer coordinates have all their copies at one site. safety/sites.ts decides
-// it for each, and the member that asks adds up the answers (shortage.ts).
+// Which of the pins and folders that this peer coordinates have all their copies at one site (a zone that is a separate
+// location). safety/sites.ts decides that for each, and the member that asks adds up the answers (shortage.ts).
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { ReportDeps } from './coordinator/reports.ts'

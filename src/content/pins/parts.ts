@@ -39,7 +39,7 @@ import { Upgrades } from './upgrades.ts'
 const protocol = '/potluck/replicas/1.0.0'
 const noLog: Context['copyLog'] = { around: (_events, change) => change() }
 
-/** Each part uses only those before it. */
+/** Apart from callbacks, each part uses only those before it. */
 export interface Parts extends Context {
   coordinator: Coordinator
   holder: Holder

@@ -64,10 +64,10 @@ const labelName: Shape<string> = { pack: cutLabel, read: (value, refuse) => cutL
 const pinRequest = row('pin request', {
   /** A random ID. */
   id: text('pin request', pinLimits.requestIdCharactersMax),
-  /** The member that made the request. It keeps its own copy, in addition to the holders', until it releases that. */
+  /** The member that made the request. It may keep a copy of its own, in addition to the holders' copies. */
   by: peer,
   copies,
-  /** Wall time, milliseconds since 1970. */
+  /** When the request expires, in milliseconds since 1970. */
   expiresMs: maybe(count('time')),
   /** The member `by` wants no copy, and must not be chosen as a holder. */
   offload: flag,
@@ -96,13 +96,13 @@ const label = row('label', {
 export type Label = TypeOf<typeof label>
 
 const pinRow = row('pin', {
-  /** The CID as it was first given. It stays a string, since there may be very many pins. */
+  /** The pinned CID, or a group's manifest. It stays a string, since there may be very many pins. */
   cid,
   /** Bytes of all blocks, each once. */
   sizeBytes: count('size'),
   /**
-   * Empty if the pin has ended and its holders may release it. Concurrent writes can merge to more requests than one
-   * writer may add.
+   * The requests. Empty if the pin has ended and its holders may release it. Concurrent writes can merge to more
+   * requests than one writer may add.
    */
   pinRequests: list('list of pin requests', pinRequest, limits.membersMax),
   /** Tombstones of ended requests, each with its requester and the wall time when it ended. */
@@ -111,11 +111,11 @@ const pinRow = row('pin', {
   holders: list('list of holders', peer, limits.membersMax),
   series: maybe(series),
   label: maybe(label),
-  /** Holders that have confirmed this very content, sorted. Only they count as copies while they are away. */
+  /** Holders that have proven their copy of `cid`, sorted. The list lets their copies count while they are offline. */
   proven: maybe(list('list of holders', peer, limits.membersMax)),
   /** Present if the record is a group; `cid` is then its current manifest. */
   group: maybe(group),
-  /** Present if the content is held as groups and not whole. */
+  /** The pin's set, if its content is divided into groups. */
   set: maybe(groupSet),
   /** The holders are chosen in proportion to capacity, as for groups, instead of by the ring. */
   isBalanced: maybe(flag),
@@ -356,7 +356,7 @@ export function copiesOf(pin: Pick<Pin, 'pinRequests' | 'group'>): number {
   return pin.group?.placement.copies || effectiveRequests(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
 }
 
-/** The members that must not hold the pin. */
+/** The members that are not chosen as holders, unless no other member can take over the last copy. */
 export function offloadersOf(pin: Pick<Pin, 'pinRequests' | 'series' | 'group'>): ReadonlySet<PeerId> {
   const own = effectiveRequests(pin).flatMap(({ by, offload }) => (offload ? [by] : []))
   return new Set([...own, ...(pin.series?.others ?? []), ...(pin.group?.placement.excluded ?? [])])

@@ -82,7 +82,7 @@ export class Pins implements AsyncDisposable {
   readonly pool: Pool
   /** Custody: the removed content that holders keep as protection against writers that are not admins. */
   readonly history: CustodyHistory
-  /** The time by which anything expires. */
+  /** Proven time, by which versions, the trash, custody and locks expire. */
   readonly passed: PassedTime
   /** The background work of coordinating, holding and auditing. The caller must run these. */
   readonly workers: Worker[]
@@ -154,7 +154,8 @@ export class Pins implements AsyncDisposable {
   }
 
   /**
-   * The pin that a set of groups belongs to. Not every group names it, so this reads all pins. Throws PINS_UNREACHED.
+   * The pin that a set of groups belongs to. Not every group names its pin, so this searches all pins. Throws
+   * PINS_UNREACHED.
    */
   async pinOfSet(id: string, { signal }: Abortable): Promise<string | undefined> {
     for (let after: string | undefined = pinPrefix; after !== undefined; ) {
@@ -382,7 +383,7 @@ export class Pins implements AsyncDisposable {
     return this.#parts.room.freeBytes()
   }
 
-  /** For how long a member has been away; 0 if it is here, infinite if it is no member any more. */
+  /** For how long a member has been away; 0 if it is online, infinite if it is no longer a member. */
   awayMs(peer: PeerId): number {
     return this.#parts.presence.awayMs(peer)
   }

@@ -1,4 +1,4 @@
-// The entrance to the groups for code outside src/content/pins.
+// The *pool* is the interface to groups for code outside src/content/pins.
 // folder-set.ts describes what a folder gets from here.
 
 import { CID } from 'multiformats/cid'
@@ -187,9 +187,9 @@ export class Pool {
   }
 
   /**
-   * Calls `take` with every available block of a set, and returns the number of live blocks that no member has.
-   * `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state, which arrived at that time.
-   * `staged`: additional manifests to read.
+   * Calls `take` with every available block of a set, and returns the number of live blocks and manifests that could
+   * not be read. `isLast`: the block is the last of its group. `lockedMs`: the block is a locked state, which arrived
+   * at that time. `staged`: additional manifests to read.
    */
   async readAll(
     id: string,

@@ -1,4 +1,4 @@
-// What pins need from the rest of a peer, their settings, and the plain results that they give.
+// What pins need from the rest of a peer, their settings, and their results.
 // Types only; nothing here decides or does anything.
 
 import type { CID } from 'multiformats/cid'
@@ -75,7 +75,7 @@ export interface Roots {
    * Durable when it resolves; the blocks must be held by a lease until then. `more` is part of the same transaction.
    */
   add(cid: CID, more?: RootsChange): Promise<void>
-  /** False if it was not there. Durable when it resolves. */
+  /** Returns false if `cid` was not a root. Durable when it resolves. */
   remove(cid: CID, more: RootsChange): Promise<boolean>
 }
 
@@ -164,9 +164,9 @@ export interface PinsSettings {
   copies: number
   /** The most bytes that this peer holds for the cluster. */
   capacity: number
-  /** A holder that is away for longer is replaced. */
+  /** The grace period: a holder that is offline for longer is replaced. */
   graceMs: number
-  /** The grace period for a sleeper; default: 14 days. */
+  /** Replaces `graceMs` for a machine that is often off; default: 14 days. */
   sleepMs?: number | undefined
   /** How many replicas are fetched at a time. */
   concurrency: number
@@ -204,10 +204,10 @@ export interface Preview {
   unreached: PeerId[]
 }
 
-/** The cluster's pins that lack copies and cannot get more now, with the most common reasons. */
+/** The cluster's pins that lack copies and cannot get more now, with the most serious reasons. */
 export interface Shortage {
   pins: number
-  /** `copies`: the fewest that any of them has, counting proven ones on members that are away. */
+  /** `copies`: the fewest that any pin with this reason has, counting proven ones on members that are away. */
   reasons: { why: string; pins: number; cause?: Cause | undefined; copies?: number | undefined }[]
   /** So many members are offline that some records may have no online owner. */
   isPartial?: boolean | undefined
@@ -231,14 +231,14 @@ export interface PinsSummary {
   heldBytes: number
   reservedBytes: number
   capacity: number
-  /** Pins that this peer coordinates, and how many of these have fewer copies than wanted. */
+  /** Pins that this peer coordinates, and how many of these have too few copies or are changing holders. */
   driven: number
   underReplicated: number
 }
 
 export type Doubt = TypeOf<typeof doubt>
 
-/** A folder or large pin, or a number of them, without proven copies at two sites. */
+/** A folder or pin, or a number of them, without proven copies at two sites. */
 export type OnOneSite = TypeOf<typeof onOneSite>
 
 /** A pin or folder with copies that have no record. Only some groups of a large pin know its CID. */

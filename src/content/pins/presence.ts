@@ -16,7 +16,7 @@ const prefixEnd = 'away0'
 
 type PresenceDeps = Pick<PinsDeps, 'membership' | 'clock' | 'standby'> & { table: Table }
 
-/** A member that is away for longer is replaced. */
+/** The grace periods. The copies of a member that is offline for longer are replaced. */
 type Graces = Pick<PinsSettings, 'graceMs' | 'sleepMs'>
 
 interface Count {
@@ -166,7 +166,10 @@ export class Presence {
     return sinceMs === undefined ? undefined : Math.max(0, sinceMs + this.graceOf(peer) - this.#clock.nowMs())
   }
 
-  /** Members in the ring, and how many of them are seen, as of the last update. */
+  /**
+   * The number of joined members, and how many are seen (`#isSeen`), as of the last update. If they lack a majority but
+   * the `standby` members have one, only those are counted.
+   */
   get counted(): Count {
     return this.#counted
   }

@@ -33,7 +33,7 @@ export type Verdict = 'proven' | 'failed' | 'unchecked' | 'silent'
 /** Chooses the block to ask for, where a random walk from the root would not do. */
 export type PickBlock = (read: (cid: CID) => Promise<Block>) => Promise<Block>
 
-/** For a group: one of the blocks that its holders must have. Without `random`, the newest. */
+/** For a group, a function that picks a live block: at random, or the newest if `random` is undefined. */
 export function pickOf({ cid, group }: Pick<Pin, 'cid' | 'group'>, random: Random | undefined): PickBlock | undefined {
   return group && ((read) => sampleManifest(read, CID.parse(cid), random))
 }
@@ -80,9 +80,9 @@ function liveBlocks(
 }
 
 /**
- * True if `members` is not empty and all of them pass an audit now. The audit covers one request's worth of blocks, or
- * with `whole` every block that is readable locally. If no local block is readable, a sampled audit is not skipped: it
- * uses a block fetched from the members.
+ * True if `members` is not empty and all of them pass an audit now. The audit covers one request's worth of blocks,
+ * with `pick` one block, or with `whole` every block that is readable locally. If no local block is readable, a sampled
+ * audit is not skipped: it uses a block fetched from the members.
  */
 export async function allProve(
   deps: ProofDeps,

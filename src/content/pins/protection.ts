@@ -1,5 +1,6 @@
-// The guard that pins put on the store's roots. It finds the copy that a root belongs to, and executes what
-// `protectionOf` decides, so that no caller of a release has to remember locks or custody.
+// The guard that runs before a garbage collection root is released. It finds the copy that the root belongs to, and
+// keeps that copy under a lock or in custody if `protectionOf` requires it, so that no caller of a release has to
+// remember locks or custody.
 import type { CID } from 'multiformats/cid'
 import { type Guard, protectionOf, type Reason } from '../../core/roots.ts'
 import type { Copy, Custody } from './custody/custody.ts'
@@ -17,7 +18,7 @@ export function protectCopies(owners: readonly CopyOwner[], custody: Custody, lo
   async function protect({ kind, ...copy }: GuardedCopy & Copy, reason: Reason): Promise<void> {
     const { locks: hasLocks, custody: how } = protectionOf(kind, copy.root, reason)
     if (hasLocks && copy.pin.group?.locks) await locks.keep(copy)
-    // The groups of a large pin are in the custody of their holders only.
+    // Only holders take a large pin's groups into custody; the machine that wrote them does not.
     if (kind === 'written' && isOfPin(copy.key)) return
     if (how?.rule === 'unlessContained') await custody.beforeReplace(copy, how.next)
     if (how?.rule === 'unlessMoved') await custody.beforeDrop(copy, how.provers)

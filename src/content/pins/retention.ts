@@ -1,11 +1,11 @@
-// The terms of retention that holders share with folders: locks, the folder states in custody, and the time by which
-// both expire. locks/, custody/ and time/ enforce them.
+// The types and constants of retention that both holders and folder code use: locks, the folder states in custody, and
+// the time by which both expire. locks/, custody/ and time/ enforce them.
 
 import type { CID } from 'multiformats/cid'
 import type { TypeOf } from '../../core/shapes.ts'
 import type { snapshot } from './custody/formats.ts'
 
-/** An admin can release the last two. */
+/** An admin can release a `governance` lock or a legal `hold`, but not a `compliance` lock. */
 export const lockModes = ['compliance', 'governance', 'hold'] as const
 
 /** A lock ends when `forMs` has passed and the date `untilMs` has too, so no single wrong clock shortens it. */
@@ -53,7 +53,8 @@ export interface PassedTime {
    */
   readonly elapsedAtMostMs: number
   /**
-   * A cutoff: anything that this machine timestamped before it is really `periodMs` old, even if the clock has jumped.
+   * A cutoff: anything that this machine timestamped before it is at least `periodMs` old, even if the clock has
+   * jumped.
    */
   expiredBeforeMs(periodMs: number): number
 }

@@ -43,7 +43,10 @@ export function verdictOn({
 
 /** Space reserved for one pin. On disposal, the bytes that have arrived count as used. */
 export interface Reservation extends Disposable {
-  /** Reports the total bytes received. Returns false if they exceed both the reservation and the capacity. */
+  /**
+   * Reports the total bytes received. Returns false if they exceed the reservation while the used space exceeds the
+   * capacity.
+   */
   noteReceived(bytes: number): boolean
   /** Marks the fetch as complete, so that its blocks are not treated as garbage. */
   keep(): void
@@ -152,7 +155,8 @@ export class HolderSpace {
   }
 
   /**
-   * Reserves space for new bytes under a lease. Any further bytes under it are repairs, whose space is already kept.
+   * Reserves space for new bytes under a lease. Bytes beyond `needBytes` count as repairs, whose space is already
+   * reserved.
    */
   reserve(needBytes: number, lease: Lease): Reservation {
     const reservation = { lease, needBytes, leftBytes: needBytes }

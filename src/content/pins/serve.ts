@@ -1,5 +1,5 @@
-// Answers requests about pins. Only peers that have proven their membership get an answer. Their claims about the pins
-// that this peer coordinates or holds are trusted unless an audit or the record contradicts them.
+// Answers requests about pins. Only peers that have proven their membership get an answer. Their statements about the
+// pins that this peer coordinates or holds are trusted unless an audit or the record contradicts them.
 
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall } from '../../core/ports.ts'
@@ -52,7 +52,7 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
     }) as const
   switch (request.kind) {
     case 'hold': {
-      // Concurrently, so that the writes share a commit.
+      // Concurrently, so that the writes share a database transaction.
       const progress = await Promise.all(request.pins.map((wanted) => holder.hold(wanted)))
       return { ...head(), kind: 'progress', progress }
     }

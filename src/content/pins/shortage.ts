@@ -28,8 +28,8 @@ export function waitingHere(
     const set = deps.coordinator.get(key)?.pin.set
     if (set) found.push({ why: untrackedText, cause: 'failing', copies: 0, down: [key], pins: 0, sets: [set.id] })
   }
-  // In a cluster with fewer members than `copies` every pin is short. Those must not use up the sample and hide the
-  // endangered ones.
+  // In a cluster with fewer members than `copies` every pin has too few copies. Pins that are on all possible members
+  // are sampled separately, so that they do not hide the endangered ones.
   const sampled = { onAll: 0, others: 0 }
   let isCopying = false
   for (const tracked of deps.coordinator.coordinated()) {

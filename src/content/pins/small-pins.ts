@@ -1,5 +1,5 @@
-// Small pins come in floods, and each costs more in requests and commits than in bytes. These are the limits by which
-// they are batched.
+// Small pins often come in large numbers, and each costs more in requests and database transactions than in bytes.
+// These are the limits by which they are batched.
 
 import { limits } from '../../core/limits.ts'
 import type { Pin } from './pin.ts'
@@ -21,7 +21,7 @@ export const smallPins = {
    * long for the slowest.
    */
   awaitedRecordMs: 200,
-  /** Records that a coordinator writes at a time, and which share signatures, messages and commits. */
+  /** Records that a coordinator writes at a time, and which share signatures, messages and transactions. */
   writesAtOnce: 128,
 } as const
 

@@ -34,7 +34,10 @@ export interface PinOptions extends Abortable {
 
 export interface UnpinOptions extends Abortable {
   isFinal?: boolean | undefined
-  /** No user has asked for it. Any role may do it, and the holders' custody is not released. */
+  /**
+   * True if potluck unpins by itself, not at a user's request. Any role may do that, and the holders' custody is not
+   * released.
+   */
   isAutomatic?: boolean | undefined
   /** Ends only the pin request with this tag. Use it with `isAutomatic`. */
   tag?: string | undefined

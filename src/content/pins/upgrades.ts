@@ -1,6 +1,6 @@
 // Tracks which features each member's version of potluck supports, as a *level*. An online member reports its level
-// when asked. For an offline member, it is read from the record that the member wrote at its first start. A member
-// whose level is unknown counts as not upgraded.
+// when asked. For an offline member, it is read from the record that the member wrote when it first ran that version. A
+// member whose level is unknown counts as not upgraded.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -60,7 +60,7 @@ export class Upgrades extends WakeableWorker {
     return this.#outdated.size
   }
 
-  /** Members that are not known to be upgraded. */
+  /** Members that are not known to support groups. */
   pending(): PeerId[] {
     return this.#pendingMembers().map(({ peer }) => peer)
   }

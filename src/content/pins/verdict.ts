@@ -1,5 +1,6 @@
-// The verdict on a pin or folder, from the coordinators' reports on its parts. Pure. The least-replicated part decides,
-// and a part that nobody reports on has no copy. safety/ answers the other questions from the same evidence.
+// The verdict on a pin or folder, from the coordinators' reports on its parts (its groups, or the ungrouped pin
+// itself). Pure. The least-replicated part decides, and a part that nobody reports on has no copy. safety/ derives
+// tolerated losses and permitted deletions from the same reports.
 import type { PinInfo, PlaceInfo, Replication } from '../../api/pins.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -28,7 +29,7 @@ export function proversOf(states: readonly GroupState[]): PeerId[] {
   return [...new Set(states.flatMap(holdersOf))]
 }
 
-/** What the parts tolerate now, and counting the machines that proved their copies before they went away. */
+/** The losses that the parts would survive: `now` counts online copies, and `withAway` also proven offline ones. */
 export function toleratedBy(
   states: readonly Pick<GroupState, 'report'>[],
   zoneOf: ZoneOf,
@@ -38,7 +39,7 @@ export function toleratedBy(
   return now && withAway ? { tolerates: { now, withAway } } : {}
 }
 
-/** True if it has at least one proven copy, and as many as are wanted and possible. */
+/** True if the group has at least one proven copy, and as many as are wanted and possible. */
 export function isReplicated(state: GroupState): boolean {
   const { pin, report } = state
   return pin !== undefined && hasPossibleCopies(holdersOf(state).length, copiesOf(pin), report?.possible ?? 0)
@@ -48,7 +49,7 @@ export function hasPossibleCopies(copies: number, wanted: number, possible: numb
   return copies >= Math.max(1, Math.min(wanted, possible))
 }
 
-/** True if the machine that grouped this state of a folder found all of it in groups. */
+/** True if a group names this folder state as its subject, which means that its writer grouped all its blocks. */
 export function isSubject(states: readonly GroupState[], root: { toString(): string }): boolean {
   return states.some(({ pin }) => pin?.group.subject === root.toString())
 }
@@ -65,7 +66,7 @@ export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBe
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
 }
 
-/** True if all its copies are in one zone, however many they are, and one in another zone is being made. */
+/** True if all copies of the group are in one zone, and a copy in another zone is being made. */
 function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
   const zones = new Set([...holdersOf(state), ...(state.report?.absent ?? [])].map(zoneOf))
   const adds = ({ peer, state }: ReportedHolder): boolean =>
@@ -73,7 +74,7 @@ function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
   return zones.size < 2 && state.report?.holders.some(adds) === true
 }
 
-/** True if no online member has proven it, and that is not merely because it is new. */
+/** True if no online member has proven a copy of the group, and that is not merely because the group is new. */
 export function isDown(state: GroupState): boolean {
   const { pin, report, isBehind } = state
   if (isBehind || holdersOf(state).length > 0 || pin?.group.blocks === 0) return false
@@ -90,7 +91,7 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   const holders = first.filter((peer) => others.every((some) => some.includes(peer))).sort()
   const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
-  // One copy is not safe, even where there can be no second one.
+  // Unless only one copy is wanted, one is not safe, even if no member could hold a second.
   const short = states.filter(
     (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
   )
@@ -174,8 +175,8 @@ export function causeOf(
 }
 
 /**
- * Merges reports of content that is at one site. A set appears once, with its most urgent cause. Whole pins, and sets
- * that do not fit into a message, are counted instead of listed.
+ * Merges reports of content that is at one site. A set appears once, with its most urgent cause. Ungrouped pins, and
+ * sets that do not fit into a message, are counted instead of listed.
  */
 export function joinOnOneSite(all: readonly OnOneSite[]): OnOneSite[] {
   const urgency = ({ cause }: OnOneSite): number => siteCauses.indexOf(cause)

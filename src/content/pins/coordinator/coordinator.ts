@@ -55,10 +55,10 @@ export class Coordinator extends WakeableWorker {
   readonly #deps: CoordinatorDeps
   readonly #trashMs: number
   readonly #sleep: SleepWatch
-  /** Every record that this machine owns, whichever owner coordinates it. */
+  /** Every pin or group whose record this machine owns, whichever owner coordinates it. */
   readonly #pins = new Map<string, TrackedPin>()
   /**
-   * Sets of record keys. `#due`: to be decided in the next step. `#unsettled`: decided again at growing intervals.
+   * Record keys. `#due`: to be decided in the next step. `#unsettled`: decided again at growing intervals.
    * `#unproven`: a holder waits for its first audit.
    */
   #due = new Set<string>()
@@ -192,7 +192,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   /**
-   * True if a pin has fewer copies than wanted, or is not settled. Always false for a pin that is split into groups.
+   * True if a pin has fewer copies than wanted, or is not settled. A pin in the trash wants no copies. Always false for
+   * a pin that is split into groups.
    */
   isShort(tracked: TrackedPin): boolean {
     const { key, pin, answers } = tracked

@@ -22,13 +22,14 @@ export interface DecisionInput extends ClusterState {
   deadline: Deadline
   trashMs: number
   /**
-   * False while this machine is cut off. Its record may be outdated, and rewriting it would bring back former holders.
+   * Whether expired requests may be ended. False while this machine may be cut off: its record may be outdated, and
+   * rewriting it would bring back former holders.
    */
   mayExpire: boolean
   queues?: ReadonlyMap<PeerId, QueuePosition>
 }
 
-/** When a member last reported on queued small pins, and when it had accepted the first of those. */
+/** When a member last reported on queued small pins, and when it had accepted the oldest pin in that report. */
 export interface QueuePosition {
   reportedAtMs: number
   acceptedAtMs: number

@@ -16,9 +16,9 @@ export interface Standing {
   gone: boolean
   /** The member has left the cluster, so its copy will not return. */
   left: boolean
-  /** The member has no space for the pin, and so has no copy. */
+  /** The member has no space for the pin, and so has no current copy. */
   full: boolean
-  /** The member cannot take the pin, or failed to prove its copy. It is skipped while others can hold it. */
+  /** The member cannot take the pin, or failed to prove its copy. It is not chosen unless `holds` is true. */
   unfit: boolean
   /** The member is asleep and lacks the latest revision. It stays a target, and catches up when it wakes. */
   lags?: boolean
@@ -44,9 +44,9 @@ export interface Situation {
 }
 
 export interface Plan {
-  /** The members that should hold it, in placement order. */
+  /** The members that should hold the pin. */
   target: readonly PeerId[]
-  /** The always-on target through which the machines at home exchange a folder's changes (see `homeServerOf`). */
+  /** The always-on target through which the on-site machines exchange a folder's changes (see `homeServerOf`). */
   server?: PeerId
   /** Targets to ask, and to record once they accept. */
   toAdd: readonly PeerId[]
@@ -115,7 +115,8 @@ function homeServerOf(situation: Situation, able: readonly Candidate[], target: 
 }
 
 /**
- * Returns a predicate for off-site members: storage machines, and those in a zone where nobody has the content open.
+ * Returns a predicate for off-site members: storage machines and, if there are `preferred` members, the members outside
+ * their zones.
  */
 function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) => boolean {
   const homes = new Set(walk.flatMap(({ peer, zone }) => (preferred.includes(peer) ? [zone] : [])))
@@ -124,7 +125,8 @@ function elsewhereIn({ walk, preferred = [] }: Situation): (member: Candidate) =
 
 /**
  * Off-site holders (see `elsewhereIn`) that keep their copies although they were not chosen. An off-site copy may be
- * replaced by another off-site copy or by the first copy at home, but never by a further copy at home.
+ * replaced by another off-site copy or by the first on-site copy, but not by a further on-site copy. No more are kept
+ * than `copies` - 1, or one if `copies` is 1.
  */
 function keptElsewhere(situation: Situation, holding: readonly Candidate[], target: readonly PeerId[]): PeerId[] {
   const { walk, copies } = situation
@@ -138,7 +140,7 @@ function keptElsewhere(situation: Situation, holding: readonly Candidate[], targ
 export interface OnRing extends Omit<Situation, 'walk'> {
   /** The first `most` members in the placement order. */
   candidates: (most: number) => readonly Candidate[]
-  /** Members that offloaded the pin, and so should not hold it. */
+  /** Members that should not hold the pin, for example because they added it with `--offload`. */
   offloaders: ReadonlySet<PeerId>
 }
 

@@ -61,7 +61,7 @@ export async function askCoordinators(
   return reported
 }
 
-/** Sends a holder's progress. A coordinator that is not reached learns it with its next request. */
+/** Sends a holder's progress. A coordinator that is not reached learns the progress when it next asks. */
 export async function reportToCoordinators(
   { peers, log }: Pick<ReportDeps, 'peers' | 'log'>,
   coordinator: Coordinator,
@@ -192,7 +192,7 @@ function whyNot(
   const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
   // No absent member could add a copy.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
-  // Other groups of the same content may have fewer copies, so only their summary gives a count.
+  // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
   const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
   if (!presence.seesMajority && !presence.mayAdd) {
     const { joined, seen } = presence.votes
@@ -211,8 +211,8 @@ function whyNot(
       `${reason.peer} is ${presence.sleeps(reason.peer) ? 'offline (it is often off)' : 'offline'}; if it stays offline, another machine gets a copy`,
     )
   if (reason) return { cause: 'failing', why: `${reason.peer}: ${reason.why}` }
-  // Nothing is in the way if there are enough targets and one is at work. Otherwise a lack of space is reported, even
-  // though full members will be asked again later.
+  // Nothing is in the way if there are enough targets and one is fetching or has been asked to. Otherwise a lack of
+  // space is reported, even though full members will be asked again later.
   const isMoving = holders.some(({ state }) => state === 'fetching' || state === 'asked')
   if (plan.target.length >= Math.min(copies, pin.group ? possible : copies) && isMoving) return undefined
   const full = holders.filter(({ state }) => state === 'full').length

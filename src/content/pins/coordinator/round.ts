@@ -19,7 +19,7 @@ export interface Outcome {
   changed: Set<string>
   /** Keys that a member has refused again on a retry, so that another member should be asked. */
   refused: Set<string>
-  /** Keys for which a member could not be asked, or whose record could not be written. */
+  /** Keys whose hold request failed, or whose record could not be written. */
   failed: Set<string>
   /** True if some fetch has made progress. */
   isMoving: boolean

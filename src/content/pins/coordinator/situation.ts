@@ -44,7 +44,7 @@ export function planFor(deps: ClusterState, tracked: TrackedPin, when: When): Pl
     ...walkOfGroup(view, { ...placed, except: offloaders.union(outdated) }),
   })
   if (plan.target.length > 0 || !pin.holders.some((peer) => standing(peer).holds)) return plan
-  // Only excluded members are left. One of them takes the group, or the last holder could never leave the cluster.
+  // Only excluded members are left. One of them takes the group; otherwise the last holder could never leave.
   const { walk } = walkOfGroup(view, { ...placed, except: outdated })
   const holding = walk.filter(({ peer }) => standing(peer).holds)
   return planPin({ ...situation, copies: 1, walk: holding.length > 0 ? holding : walk })

@@ -50,7 +50,7 @@ export interface TrackedPin extends TrackedRecord, Timers {
   readonly partition: number
   readonly auditedAtMs: number
   readonly answers: ReadonlyMap<PeerId, HolderAnswer>
-  /** Members that were told that they need not hold it. */
+  /** Members that were told that they need not hold the pin. */
   readonly released: ReadonlySet<PeerId>
 }
 
@@ -170,8 +170,8 @@ export function noteSleep({ answers }: TrackedPin, sleptMs: number): void {
 }
 
 /**
- * True for a member that reports a complete copy and has proven it recently. For an ungrouped pin, the first such
- * report counts as a proof.
+ * True for a member that reports a complete copy and has proven it recently. The first such report counts as a proof
+ * for an ungrouped pin, and for a group whose record already lists the member as proven.
  */
 export function isConfirmed({ answers }: TrackedPin, peer: PeerId, nowMs: number): boolean {
   const last = answers.get(peer)
@@ -187,7 +187,7 @@ function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean 
 }
 
 /**
- * True for a member that is skipped while others can hold the pin. `isOptimistic`: old failures are ignored. `others`:
+ * True for a member that should not be chosen as a holder. `isOptimistic`: old failures are ignored. `others`:
  * another member has a copy, so a failure to fetch is this member's own.
  */
 export function isUnfit(

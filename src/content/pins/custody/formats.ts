@@ -27,7 +27,7 @@ const cid = text('CID', limits.cidCharactersMax)
 const key = text('key', limits.recordKeyBytesMax)
 const requestId = text('pin request', pinLimits.requestIdCharactersMax)
 
-/** Orders the manifests of a group. Zero for a whole pin. */
+/** Orders the manifests of a group. Zero for an ungrouped pin. */
 const rank = row('rank', { revision: count('revision'), rewrites: count('number of rewrites') })
 export type Rank = TypeOf<typeof rank>
 export const lowestRank: Rank = { revision: 0, rewrites: 0 }

@@ -51,7 +51,10 @@ export class CustodyHistory {
     return rights.hasRoles && may(rights, self, 'releaseCustody')
   }
 
-  /** Publishes the retention period that a user chose for a folder. Unless this is an admin, it is only a claim. */
+  /**
+   * Publishes the retention period that a user chose for a folder. Unless this machine is an admin, the period has only
+   * the effect of `claimPeriod`.
+   */
   async statePeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
     if (!this.mayRelease) return await this.claimPeriod(set, keepMs, options)
     await this.#write(statedPeriodKey(set), durations.encode({ ms: wholeMs(keepMs) }), options)
@@ -126,7 +129,10 @@ export class CustodyHistory {
     }))
   }
 
-  /** Releases a pin that somebody else has ended. False if nobody has it in custody, or its record is gone. */
+  /**
+   * Releases a pin that somebody else has ended. False if no machine that answers has it in custody, or its record is
+   * gone.
+   */
   async releaseEndedPin(cid: CID, pin: Pin | undefined, options: Abortable): Promise<boolean> {
     if (!pin || !(await this.custodians(cid, options))) return false
     await this.releasePin(cid, pin, 0, options)

@@ -62,7 +62,7 @@ export class SnapshotJournal {
     return [{ put: openRow(key), value: spans.encode({ ...open, outdatedMs: nowMs }) }]
   }
 
-  /** For each group of a set, the last snapshot at or before a time, or else the first one after it. */
+  /** For each group of a set, the last span that began at or before `atMs`, or else the first span after that time. */
   at(set: string, atMs: number): Snapshot[] {
     const best = new Map<string, Span>()
     for (const [row, value] of this.#table.range(rowsBelow(prefix + prefixOfSet(set)))) {

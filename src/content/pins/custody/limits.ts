@@ -12,7 +12,8 @@ export const custodyLimits = {
   /** The most folder states, and the most manifests, in one answer to an admin. */
   answeredMax: 2_048,
   /**
-   * Removed blocks that are remembered, so that removing them again takes no further root into custody. About 20 MB.
+   * How many removed blocks are remembered, so that removing them again takes no further root into custody. They take
+   * about 20 MB of memory.
    */
   recentBlocks: 262_144,
   /**

@@ -55,8 +55,8 @@ export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, prove
 }
 
 /**
- * True if a release covers a root in custody or a state in the journal. It never covers a pin request or a copy that
- * was first seen more than `skewMs` after the release.
+ * True if a release covers a root in custody or a state in the journal. A release of pin requests does not apply if
+ * some request was first seen more than `skewMs` after it; nor does a release by rank if the record was.
  */
 export function isReleased(
   release: Release,

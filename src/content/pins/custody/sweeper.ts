@@ -102,7 +102,7 @@ export class CustodySweeper implements Worker, Disposable {
     this.#stops.push(records.watch(releasePrefix, onRelease))
   }
 
-  /** Observes every local copy, including those made before the cluster had a restricted role. */
+  /** Passes every local copy to `custody.observe`, including those made while all members were admins. */
   async #observeAll(): Promise<void> {
     const { custody, holdings } = this.#deps
     await Promise.all([

@@ -1,5 +1,6 @@
 // Finds out which blocks of a set no online member can serve, so that a status can name the files that are gone. It
-// asks only about the blocks of groups without a proven holder, and about those already declared missing.
+// first asks about the blocks of groups without a proven holder, and about those already declared missing. If a
+// manifest is unreadable or the folder is private, it may have to ask about further blocks.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Random } from '../../../base/random.ts'

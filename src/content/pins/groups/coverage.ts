@@ -14,7 +14,7 @@ import { entryOf } from './manifest.ts'
 export interface Cover extends Omit<Append, 'kind' | 'subject'> {
   /** `check` appends nothing. `author` appends what is here. `adopt` also fetches the rest, or declares it missing. */
   role: 'check' | 'author' | 'adopt'
-  /** Fetches single blocks into the store. */
+  /** Fetches these blocks into the store, without following their links. */
   fetch: (blocks: CID[]) => Promise<void>
   /** Machines that probably have the blocks. */
   sources: readonly PeerId[]

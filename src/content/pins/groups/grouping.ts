@@ -45,7 +45,9 @@ export class Grouping extends WakeableWorker {
   /** A state that this machine groups in place of its author. */
   #standsInFor: CID | undefined
   #isAdapted = false
-  /** True while the first grouping of a folder that is held as whole pins waits for absent holders. */
+  /**
+   * True while the first grouping of a folder that is held as ungrouped pins waits for absent holders or for upgrades.
+   */
   #isDeferred: boolean
   /** True once this process has covered a state. Until then, writes of the previous process may be ungrouped. */
   #hasCovered = false
@@ -295,8 +297,8 @@ export class Grouping extends WakeableWorker {
   }
 
   /**
-   * Declares blocks missing that an edit of a lean file has overwritten before any holder fetched them. The holders
-   * would otherwise wait for them forever.
+   * Declares blocks missing that an edit of a file in a lean folder has overwritten before any holder fetched them. The
+   * holders would otherwise wait for them forever.
    */
   async #dropDestroyed(signal: AbortSignal): Promise<void> {
     const { local, readable } = this.#deps

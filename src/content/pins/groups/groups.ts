@@ -46,7 +46,10 @@ export class Groups {
     this.#fixedBytes = groupBytes
   }
 
-  /** An instance whose `probe` takes the plaintext CIDs of a private folder, and asks for their sealed names. */
+  /**
+   * An instance whose `probe` takes the plaintext CIDs of a private folder, and asks for the CIDs of their sealed
+   * forms.
+   */
   sealed(sealing: Sealing): Groups {
     return new Groups({ ...this.#deps, sealing }, { groupBytes: this.#fixedBytes })
   }
@@ -126,7 +129,7 @@ export class Groups {
     return (await this.update(key, merge, options)) as GroupPin
   }
 
-  /** Changes those of the groups that exist. */
+  /** Applies `change` to each of these groups that has a record. */
   async updateAll(keys: Iterable<string>, change: (pin: GroupPin) => Pin, options: Abortable = {}): Promise<void> {
     await eachOf(keys, groupLimits.writesAtOnce, (key) =>
       this.update(key, (pin) => (isGroup(pin) ? change(pin) : undefined), options),
@@ -216,7 +219,10 @@ export class Groups {
     return { absent, isComplete: silent.size === 0 || absent.length === 0, silent: [...silent] }
   }
 
-  /** Runs work that reads a group's manifest, from the store or from others. Undefined if nobody has its root. */
+  /**
+   * Runs work that reads a group's manifest, from the store or from others. Undefined if no member that answers has the
+   * manifest's root.
+   */
   async withManifest<T>(
     pin: GroupPin,
     work: (reader: BlockReader, root: CID) => Promise<T>,

@@ -4,12 +4,12 @@ const MiB = 1024 * 1024
 const hourMs = 3_600_000
 
 export const groupLimits = {
-  /** The size of one group. It bounds what a failed audit rereads, and the memory for one manifest. */
+  /** The maximum size of one group. It bounds what a failed audit rereads, and the memory for one manifest. */
   blocksMax: 16_384,
   bytesMax: 1024 * MiB,
-  /** A group holds at least the largest block. */
+  /** The lowest value of a group's size limit, so that the largest block fits. */
   bytesMin: 2 * MiB,
-  /** A group is at most 1/N of the median member's capacity, so that little space is left unusable. */
+  /** A group is at most 1/N of the median member's capacity (or `bytesMin`), so that little space is left unusable. */
   partsOfMember: 16,
   /** Entries per manifest page, and pages per shelf. An append rewrites one of each, about 3.5 KB with the root. */
   fanOut: 32,
@@ -23,7 +23,8 @@ export const groupLimits = {
    */
   indexCopies: 8,
   /**
-   * Up to this many members, whole pins are placed as groups are. It costs a hash per member, and helps less with more.
+   * Up to this many members, ungrouped pins are placed as groups are if capacities differ. That placement costs a hash
+   * per member, and helps less in a larger cluster.
    */
   balancedMembersMax: 32,
   /** Blocks in one question about which of them a member has. */
@@ -34,7 +35,7 @@ export const groupLimits = {
   resealedBytesMax: 16 * 2 ** 20,
   /** Groups of one pin: a petabyte. */
   groupsMax: 1_048_576,
-  /** Sealed names of one block. Honest writers make at most one for each key. */
+  /** Sealed CIDs that are indexed for one plaintext block. Honest writers make at most one for each key. */
   namesMax: 64,
   idCharactersMax: 96,
   basisBytesMax: MiB,
@@ -51,7 +52,7 @@ export const groupLimits = {
    * members have confirmed its record.
    */
   openGroupsMax: 32,
-  /** Superseded metadata that is not worth a compaction. */
+  /** Index groups trigger a compaction when they exceed twice their size after the last one by this much. */
   indexGarbageBytes: 8 * MiB,
 } as const
 
@@ -65,7 +66,7 @@ export const groupTimes = {
   alignMs: 600_000,
   /** How soon a holder of groups announces the root of their pin. */
   provideMs: 5_000,
-  /** A group's holders are audited at most this often. Each revision is proven once in any case. */
+  /** Regular audit rounds skip a group that was audited within this time. New revisions and retries do not wait. */
   auditMs: 900_000,
   /** The first and longest delay before a member is asked again for its software version. */
   upgradesFirstMs: 1_000,
@@ -90,7 +91,9 @@ export const groupTimes = {
   appendEveryMs: 1_000,
   /** Replaces `appendEveryMs` for changes that a majority already stores. It must be less than `adoptMs`. */
   appendStagedMs: 3_000,
-  /** How long a machine waits for the author of a change to group it, for each machine ahead of it. */
+  /**
+   * How long the first machine waits for a change's author to group it. Each further machine waits this much longer.
+   */
   adoptMs: 5_000,
   /** The longest extra wait for an author that keeps appending, before another machine groups the change. */
   adoptMostMs: 120_000,
@@ -98,6 +101,8 @@ export const groupTimes = {
   maintainMs: 20_000,
   /** Delay between retiring blocks and releasing them, so that changes which still refer to them can arrive. */
   retiredMs: 2_000,
-  /** The pause between compactions for each block of a folder: about a thousand times what walking it takes. */
+  /**
+   * The pause between compactions, per block of the folder: about a thousand times as long as visiting a block takes.
+   */
   compactMsPerBlock: 20,
 } as const

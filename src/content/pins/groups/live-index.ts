@@ -1,5 +1,5 @@
 // Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so
-// it does not matter under which key a block was sealed. live-set.ts keeps it in step with the manifests.
+// it does not matter under which key a block was sealed. live-set.ts keeps this index in step with the manifests.
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
@@ -8,7 +8,7 @@ import { keyIdIn } from '../../../core/sealed.ts'
 import type { Entry, Sealing } from '../ports.ts'
 import type { Contents } from './manifest.ts'
 
-/** The block was live once, and is not any more. */
+/** The group number of a block that is not in any manifest's `live` section. */
 const unlisted = 0
 /** Bounds the set of unknown keys, because any holder can add groups whose labels name keys that do not exist. */
 const unreadableKeysMax = 1_024

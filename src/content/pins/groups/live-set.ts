@@ -45,7 +45,7 @@ export interface Append extends Abortable {
   basis: Uint8Array
   /** The state, if this append completes its grouping. */
   subject?: CID | undefined
-  /** For a new group. `holding`: members that have some of the folder already. */
+  /** Chooses the placement if a new group is needed. `holding`: members that have some of the folder already. */
   placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
   label: string
 }
@@ -71,7 +71,7 @@ export class LiveSet implements StoredSet {
   readonly #publishing = new Set<string>()
   readonly #index: LiveIndex
   readonly #tails: Tails
-  /** Called when another machine has changed a manifest or a placement. */
+  /** Called when a record shows a new placement, or a manifest that has not been read here. */
   onChange: () => void = () => {}
   /** Gets each record as it was read, before it is merged. */
   onNoted: (key: string, received: GroupPin, isNewVersion: boolean) => void = () => {}
@@ -428,7 +428,7 @@ export class LiveSet implements StoredSet {
       .catch(() => undefined)
     if (contents) return this.#index.add(key, contents)
     await this.setCovered(undefined)
-    // A pending root still keeps blocks that may exist nowhere else.
+    // A pending group (see local-groups.ts) still keeps blocks that may exist nowhere else.
     if (isPending) return await local.set(key, pin, { isMine: false })
     await local.drop(key, { kind: 'damaged' })
     this.#stale.add(key)

@@ -25,7 +25,7 @@ import { withNotices } from './record.ts'
 
 export interface LocalGroup {
   pin: GroupPin
-  /** This machine created it, and so may append to it. */
+  /** This machine created the group, and so may append to it. */
   isMine: boolean
   isPending: boolean
 }
@@ -115,7 +115,7 @@ export class LocalGroups extends WakeableWorker {
       const group = { pin, isMine: flags.isMine, isPending: flags.isPending ?? before?.isPending ?? false }
       const { custody } = this.#deps
       const isExtension = flags.isPending === true && pin.group.rewrites === 0
-      // Custody and locks read the new manifest.
+      // Flush first if custody or locks may read the new manifest.
       if (!isExtension || custody.tracks(key)) await writer?.flush()
       if (flags.isPending && custody.tracks(key)) await custody.observe(key, pin)
       await this.#write(key, group, { kind: 'superseded', by: CID.parse(pin.cid), isExtension }, writer)
@@ -132,7 +132,7 @@ export class LocalGroups extends WakeableWorker {
     })
   }
 
-  /** Keeps the blocks of a group that are here until others have proven it. */
+  /** Keeps a group's local blocks until holders have proven their copies of the group. */
   markPending(key: string): Promise<void> {
     return this.#turns.run(key, async () => {
       const before = this.#all.get(key)

@@ -21,7 +21,10 @@ export interface Found {
   isOutdated: boolean
 }
 
-/** The search takes at most this fraction of the time, however often the status is asked for. */
+/**
+ * A slow search is cached so that searching takes about this fraction of the time, however often the status is asked
+ * for. A search counts as lasting at most `adoptMs`.
+ */
 const timeShare = 1 / 20
 
 export class LostFileFinder {

@@ -1,5 +1,6 @@
 // Rewrites the manifests of a folder's groups: declares blocks missing that keep a group from ever being held, and
-// compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some.
+// compacts groups whose blocks the folder no longer needs. A rewrite moves no data; holders only stop keeping some
+// blocks.
 //
 // Compaction has two steps, because another machine may at this moment refer to a block that looks unused here. Blocks
 // are first retired: holders keep them, but writers no longer rely on them, and every machine checks its state again
@@ -24,7 +25,7 @@ export function isStuck(state: GroupState): boolean {
   return has('failing') && !has('held') && !has('away')
 }
 
-/** Moves the live blocks that no member has to the section `missing`; `suspects` limits which are looked for. */
+/** Moves the live blocks that no online member has to the section `missing`; `suspects` limits which are looked for. */
 export async function declareMissing(
   set: LiveSet,
   key: string,
@@ -74,7 +75,9 @@ async function currentContents(set: LiveSet, key: string, { signal }: Abortable)
 }
 
 export interface Compaction extends Abortable {
-  /** True if the state includes the state of a group's last append. Other groups are not compacted. */
+  /**
+   * True if the state includes the state of a group's last append. A group for which this is false is not compacted.
+   */
   includes: (basis: Uint8Array, pin: GroupPin) => boolean
   /** Every group has its copies, so a block that several groups list can stay in the first alone. */
   mayDeduplicate: boolean

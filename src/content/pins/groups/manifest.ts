@@ -211,7 +211,7 @@ export async function basisOf(reader: BlockReader, root: CID, options: Abortable
   return (await readRoot(reader, root, options)).basis
 }
 
-/** A live block at random, or the last one without `random`; the root if there is none. */
+/** Returns a random live block, or the last one if `random` is undefined. Without live blocks, returns the root. */
 export async function sampleManifest(
   read: (cid: CID) => Promise<Block>,
   root: CID,

@@ -1,6 +1,6 @@
 // Pins that are held as groups. Users still add, remove and restore the pin's own record. The machine that changes its
 // requests copies them to the groups, and the coordinator repeats that in case it was interrupted. Large pins that are
-// still held whole are converted in place, and their whole copies are released once the groups are proven.
+// still ungrouped are converted in place, and their ungrouped copies are released once the groups are proven.
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -64,7 +64,7 @@ export class PinSets extends WakeableWorker {
     return `holds groups of ${counted(this.#provided.size, 'pin')}`
   }
 
-  /** A pin's record has changed. */
+  /** Call when a pin's record has changed. Schedules a check of its groups. */
   changed(key: string): void {
     if (!this.#deps.coordinator.get(key)?.pin.set) return
     this.#due.add(key)
@@ -142,7 +142,7 @@ export class PinSets extends WakeableWorker {
     return this.#deps.groups.states(new Map(known), options)
   }
 
-  /** True if every group is still wanted by somebody, and has a copy or is getting its first. */
+  /** True if every group has a pin request, and either has a proven copy or was written here and is still kept. */
   async isUsable(set: GroupSet, options: Abortable): Promise<boolean> {
     const isAlive = (state: GroupState): boolean =>
       Boolean(state.pin?.pinRequests.length) &&
@@ -283,7 +283,7 @@ export class PinSets extends WakeableWorker {
     const pin = pinOf(await records.get(key, { signal }))
     if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
-    // The whole copies keep counting only if their proofs are on record.
+    // The ungrouped copies keep counting only if the record lists them as proven.
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
     // A holder that is away could not prove the groups, and another member would fetch them in its place.
     if (pin.holders.some((peer) => groups.isAwaited(peer))) return
@@ -331,7 +331,7 @@ export class PinSets extends WakeableWorker {
     await this.align(now, set, { signal })
   }
 
-  /** Holders of groups announce the pin's root, as holders of whole pins do. */
+  /** Holders of groups announce the pin's root, as holders of ungrouped pins do. */
   async #provide(isAgain: boolean): Promise<void> {
     const { holdings, provide } = this.#deps
     const before = this.#provided

@@ -1,7 +1,7 @@
 // The order in which members are asked to hold a group. Pure. All groups of content that fits on enough members have
-// the same order, so that each holder has all of it. Other content is spread: each group has its own. Orders are drawn
-// so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves few
-// groups.
+// the same order, so that each holder has all of it. Other content is spread: each group has its own order. Orders are
+// drawn so that all members fill at the same rate (Pareto order sampling, Rosén 1997), and a change of members moves
+// few groups.
 import { sha256Text } from '../../../core/block.ts'
 import { type RingMember, type View, votersOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -15,7 +15,7 @@ export interface GroupWalk {
   walk: Candidate[]
   /** Members that hold the group even if enough others do. */
   preferred: PeerId[]
-  /** Copies to make; more than were asked for if it is the metadata of spread content. */
+  /** Copies to make; at least `indexCopies` for an index group of spread content. */
   copies: number
 }
 
@@ -52,7 +52,8 @@ export function walkOfGroup(view: View, { key, group, copies, except }: PlacedGr
 
 /**
  * Where new content goes if it fits: to the members that have some of it, then to those with the most free space.
- * `freeBytes` is undefined for a member that did not say; it is not chosen, and not ruled out.
+ * `freeBytes` is undefined for a member that did not answer. That member is not listed as `crowded`, and is chosen only
+ * if it is in `holding`.
  */
 export function initialPlaces(
   members: readonly (RingMember & { freeBytes: number | undefined })[],
@@ -66,8 +67,8 @@ export function initialPlaces(
 }
 
 /**
- * True if capacities differ so much that placing whole pins by the ring would fill the members unevenly. Always false
- * above `balancedMembersMax` members.
+ * True if capacities differ so much that placing ungrouped pins by the ring would fill the members unevenly. Always
+ * false above `balancedMembersMax` members.
  */
 export function isUneven({ members }: View): boolean {
   const capacities = members.flatMap(({ capacity }) => (capacity > 0 ? [capacity] : []))

@@ -1,5 +1,6 @@
 // What makes a pin record a group: its revision and its placement. A group keeps its key while its manifest changes, so
-// an edit updates a record and creates none. Pure; concurrent values merge to the same result everywhere.
+// most edits of a folder update records instead of creating them. Pure; concurrent values merge to the same result
+// everywhere.
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, list, maybe, peerId, row, type Shape, type TypeOf, text, word } from '../../../core/shapes.ts'
@@ -45,13 +46,16 @@ const groupFields = {
   rewrites: count('number of rewrites'),
   /** Entries in all sections of the manifest. */
   blocks: count('number of blocks', groupLimits.blocksMax),
-  /** Those in the section `missing`. */
+  /** Entries in the section `missing`. */
   missing: count('number of blocks', groupLimits.blocksMax),
-  /** Those in the section `retired`. */
+  /** Entries in the section `retired`. */
   retired: count('number of blocks', groupLimits.blocksMax),
-  /** The root of its pin, or the last state of its folder that was completely grouped with an append to it. */
+  /** For a pin's group, the pin's root. For a folder's group, the last state whose root block was appended to it. */
   subject: maybe(text('CID', limits.cidCharactersMax)),
-  /** Present once the add has finished. With `subject`, it allows a lost pin record to be rebuilt. */
+  /**
+   * The set of a pin's group, present once the add has finished. With `subject`, it allows a lost pin record to be
+   * rebuilt.
+   */
   set: maybe(groupSet),
   placement,
 }

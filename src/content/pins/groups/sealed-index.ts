@@ -84,7 +84,8 @@ export class SealedIndex implements Disposable {
   }
 
   /**
-   * Replaces the manifests that have lost a block, which would hold up garbage collection. False if one is unavailable.
+   * Replaces the manifests that have lost a block, which would hold up garbage collection. False if some manifest is
+   * still damaged.
    */
   repair(): Promise<boolean> {
     return this.#turns.run(async () => {

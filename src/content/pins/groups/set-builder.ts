@@ -1,6 +1,6 @@
 // Divides the blocks of a large pin into groups as they come. Each group is published as soon as it is full, with a pin
-// request of its own that expires, so that members can start to fetch before the root is known and an interrupted add
-// leaves nothing.
+// request of its own that expires, so that members can start to fetch before the root is known and the groups of an
+// interrupted add are eventually deleted.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
@@ -40,7 +40,7 @@ export interface SetOptions extends Abortable {
   setBytes: () => number
   /** Members that have the content already. They keep it, so that nothing has to move. */
   holders?: readonly PeerId[]
-  /** The local space for groups that are on their way. Default: unlimited. */
+  /** The local disk space for groups that holders have not proven yet. Default: unlimited. */
   roomBytes?: number
 }
 
@@ -93,8 +93,8 @@ export class SetBuilder {
   }
 
   /**
-   * Publishes the open group of a kind, if it has blocks. They must be durable and leased; afterwards the group keeps
-   * them.
+   * Publishes the open group of a kind, if it has blocks. It encrypts nothing. The blocks must be durable and leased;
+   * afterwards the group keeps them.
    */
   async seal(kind: Kind): Promise<void> {
     const { groups, local, store } = this.#deps

@@ -28,9 +28,9 @@ export function infoOfSet(
   // A safe pin can still have fewer copies than wanted, for lack of members. All groups then give the same reason.
   const { why, cause } =
     replication.state === 'safe' ? (states.find(({ report }) => report?.why)?.report ?? {}) : replication
-  // While a whole pin is being converted to groups, its whole copies still count.
+  // While an ungrouped pin is being converted to groups, its ungrouped copies still count.
   const whole = pin.proven?.filter((peer) => pin.holders.includes(peer) && deps.presence.seesPeer(peer)) ?? []
-  // The coordinators of some groups may all be away.
+  // A group has no report if all owners of its record are offline. A local copy of it still counts.
   const isHeldHere = ({ key, report }: GroupState): boolean => !report && deps.holdings.get(key)?.isHeld === true
   const isComplete = states.length > 0 && states.every((state) => holdersOf(state).length > 0 || isHeldHere(state))
   const held = Math.max(replication.copies, whole.length, Number(isComplete))

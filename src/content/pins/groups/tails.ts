@@ -36,7 +36,10 @@ export class Tails {
     this.#last[kind] = key
   }
 
-  /** The group that was appended to last, or else one of this machine's that is at most half full. */
+  /**
+   * The group that was appended to last if it has room, or else one of this machine's that is at most half full.
+   * Undefined if a new group is needed.
+   */
   async find(kind: Kind, sizeBytes: number, options: Abortable): Promise<string | undefined> {
     if (this.#jumps.take()) this.#last = {}
     const last = this.#last[kind]
@@ -67,7 +70,7 @@ export class Tails {
     const { local, groups, self } = this.#deps
     const [pin, known] = [this.#set.records.get(key), local.get(key)]
     if (!pin || !known?.isMine || known.pin.cid !== pin.cid || pin.group.kind !== kind || !isWanted(pin)) return false
-    // A machine that has become lean stays the holder of what nobody else can take, but should not get more.
+    // A machine whose folder has become lean still holds the groups that no other member can take. Do not enlarge them.
     if (pin.holders.includes(self) && pin.group.placement.excluded.includes(self)) return false
     return pin.group.blocks < groupLimits.blocksMax * part && pin.sizeBytes + sizeBytes <= groups.bytesMax * part
   }

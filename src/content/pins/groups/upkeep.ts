@@ -1,7 +1,7 @@
-// The occasional work on a folder's groups: bringing back missing blocks, freeing groups that are stuck, compacting
-// them, and ending the whole pins that an older potluck made. This file decides when each task is due and safe, and
-// maintenance.ts rewrites the manifests. `isKeeper` marks the one machine (rank 0 in grouping.ts) that does the shared
-// tasks.
+// The occasional work on a folder's groups: bringing back missing blocks, rewriting groups that no holder can complete,
+// compacting groups, and ending the ungrouped pins that an older potluck made. This file decides when each task is due
+// and safe, and maintenance.ts rewrites the manifests. `isKeeper` marks the one machine (rank 0 in grouping.ts) that
+// does the shared tasks.
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
@@ -115,7 +115,7 @@ export class Upkeep {
     return true
   }
 
-  /** Members that hold states of the folder as whole pins. Its first groups go to them, so that nothing has to move. */
+  /** Members that hold states of the folder as ungrouped pins. Its first groups go to them, so no data moves. */
   legacyHolders(signal: AbortSignal): Promise<PeerId[]> {
     this.#legacyHolders ??= this.#deps.hooks.legacy.holders({ signal }).catch(() => [])
     return this.#legacyHolders
@@ -194,8 +194,8 @@ export class Upkeep {
     for (const state of await groups.states(new Map(unproven), { signal })) {
       const { key, pin, report, isBehind } = state
       if (report && pin) this.#set.note(key, pin)
-      // Its record, or the last revision, was lost with the machines that had it. Holders bring back the record of a
-      // proven group.
+      // The group's record, or its last revision, may have been lost with its owners, so publish it again. The holders
+      // do that for a proven group.
       else if (pin && (isBehind || !pin.proven?.length)) this.#set.note(key, await groups.publish(key, pin, { signal }))
       else this.#set.unrecorded.delete(key)
       if (isResponsible(key) && isStuck(state)) await declareMissing(this.#set, key, { signal })

@@ -13,13 +13,13 @@ import type { Replica } from './holdings.ts'
 
 /** What the holder remembers about fetching one replica. It is not stored. Times are monotonic. */
 export interface FetchState {
-  /** The revision that this is about. */
+  /** The root being fetched; for a group, its manifest. */
   readonly cid: CID
-  /** From the last request: how many other copies exist, where to fetch from, and when it came. */
+  /** From the last request: how many other copies exist, where to fetch from, and when the request came. */
   readonly others: number
   readonly from: readonly PeerId[]
   readonly askedAtMs: number | undefined
-  /** A member whose audit this machine has failed. It has the missing block. */
+  /** A member whose audit this machine has failed. It probably has the missing block. */
   readonly auditor: PeerId | undefined
   readonly doneBytes: number
   /** Why the last attempt failed, and whether that was for lack of space. */
@@ -54,7 +54,7 @@ export type Space = Pick<HolderSpace, 'capacity' | 'usedBytes' | 'comingBytes'>
 export type Admission =
   /** `releases`: the replica that was begun is released. */
   | { action: 'refuse'; why: string; releases?: boolean }
-  /** `needsSpace`: it is new and counts against the capacity. */
+  /** `needsSpace`: the replica is new and counts against the capacity. */
   | { action: 'accept'; isPreferred: boolean; needsSpace: boolean }
 
 /**
@@ -133,7 +133,7 @@ export function progressOf({ isHeld, sizeBytes, pin, cid }: Replica, state: Fetc
   return { state: why === undefined ? 'fetching' : isFull ? 'full' : 'failing', doneBytes, why, root }
 }
 
-/** True if the last attempt to fetch it has failed. */
+/** True if the last attempt to fetch the replica has failed. */
 export function isFailing({ isHeld }: Replica, { why }: FetchState): boolean {
   return !isHeld && why !== undefined
 }

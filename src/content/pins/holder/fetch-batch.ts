@@ -1,5 +1,6 @@
-// Completes many small replicas with one fetch, and with commits that they share. It handles only the ordinary case:
-// after any obstacle the holder fetches each of them alone (fetch.ts), which finds out which one has failed and why.
+// Completes many small replicas with one fetch, and with shared database transactions. It handles only the ordinary
+// case: after any obstacle the holder fetches each of them alone (fetch.ts), which finds out which one has failed and
+// why.
 import { linkedController } from '../../../base/abort.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
 import type { Context } from '../context.ts'

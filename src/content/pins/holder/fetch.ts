@@ -19,7 +19,7 @@ import type { Reservation } from '../room.ts'
 import { noRoom } from './decide.ts'
 import type { Replica } from './holdings.ts'
 
-/** What an attempt gets from the holder, and how it reports to it. */
+/** What an attempt gets from the holder, and the callbacks through which it reports. */
 export interface Attempt {
   replica: Replica
   signal: AbortSignal
@@ -31,10 +31,10 @@ export interface Attempt {
   /** Called if the replica needs no space that counts against the capacity. */
   onExempt(): void
   onProgress(doneBytes: number): void
-  /** A block is missing here. */
+  /** Called when a block of the replica is found missing here. */
   onIncomplete(): Promise<void>
   onDiskFull(needBytes: number): void
-  /** The replica has a new root. `wasRead`: every byte of it was read or received. */
+  /** Called when the fetched root is complete and stored. `wasRead`: every byte below it was read or received. */
   onComplete(wasRead: boolean): void
 }
 
@@ -162,9 +162,9 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
 }
 
 interface Work {
-  /** Not verified here yet. */
+  /** Blocks that have not been verified here yet. */
   added: readonly Entry[]
-  /** Verified earlier, and gone since. */
+  /** Blocks that were verified earlier and have been lost since. */
   lost: readonly Entry[]
   /** The verified revision lists blocks that this one does not, or lists them in another section. */
   hasRemovals: boolean
@@ -188,7 +188,7 @@ async function workFor(
   return { added, lost: live.filter(({ cid }) => !isHere(cid) && !isAdded.has(keyOfBlock(cid))), hasRemovals }
 }
 
-/** Claims disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
+/** Reserves disk space, waiting for other downloads if the blocks do not fit beside them. Throws NO_ROOM. */
 export async function claimDisk(
   { room, pendingWrites }: Context,
   attempt: Attempt,

@@ -140,7 +140,7 @@ export class Holder extends WakeableWorker {
     })
   }
 
-  /** This machine has failed an audit of the key. */
+  /** Call when this machine has failed an audit of the key. Marks its replica incomplete, so that it is repaired. */
   noteFailedAudit(key: string, auditor: PeerId): void {
     const replica = this.#deps.holdings.get(key)
     if (!replica) return
@@ -445,8 +445,8 @@ export class Holder extends WakeableWorker {
   }
 
   /**
-   * Returns true if some trash was released. Disabled under custody, or a member could destroy content by removing its
-   * pin and then filling its holders.
+   * Returns true if some trash was released. Disabled under custody; otherwise a member could destroy content by
+   * removing its pin and then filling its holders.
    */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
     const { room, custody } = this.#deps

@@ -2,8 +2,8 @@
 // was pinned here. Only this class changes them. A copy's table row and its garbage collection root change in one
 // transaction, and the writes of one key run in order.
 //
-// A whole pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its last
-// complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
+// An ungrouped pin has one root, its CID, which its replica and its own copy share. A group's key names the root of its
+// last complete revision. `KEY/partial` names what has arrived of a copy that could not be completed.
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
@@ -52,9 +52,9 @@ export interface Replica {
   readonly isPreferred: boolean
   /** Every block below `cid` is durable here. */
   readonly isHeld: boolean
-  /** It was complete once, so what is left of it may exist nowhere else. */
+  /** The replica was complete once, so what is left of it may exist nowhere else. */
   readonly wasHeld: boolean
-  /** Once it is held, only a new manifest changes this, whatever a record says. */
+  /** The content's size. Once the replica is complete, only a new manifest changes it, whatever a record says. */
   readonly sizeBytes: number
 }
 
@@ -157,7 +157,7 @@ export class Holdings {
     return this.#replicas.get(key)
   }
 
-  /** False once it has been released, also if its key has a new replica. */
+  /** False once the replica has been released, even if its key has a new replica. */
   has(replica: Replica): boolean {
     return this.#replicas.get(replica.key) === replica
   }
@@ -283,7 +283,7 @@ export class Holdings {
       if (!this.has(replica)) return
       const stored = root.equals(replica.cid) ? replica : { ...replica, pin, sizeBytes: pin.sizeBytes }
       const row = rowOf({ ...stored, isHeld: true, wasHeld: true })
-      // Locks and custody must have seen the root before the row claims the copy.
+      // Locks and custody must have seen the root before the row marks the copy complete.
       const isObserved = stored.pin.group?.locks !== undefined || custody?.tracks(key) === true
       const rows = table.prepare(isObserved ? [] : [row])
       const edits = releasesOf([key + partialSuffix])
@@ -312,7 +312,7 @@ export class Holdings {
     this.#change(replica, { verified: undefined })
   }
 
-  /** Releases a replica. The root of a whole pin stays if there is an own copy too. */
+  /** Releases a replica. The root of an ungrouped pin stays if there is an own copy too. */
   async release(replica: Replica, reason: Reason): Promise<void> {
     if (!this.has(replica)) return
     this.#remove(replica)
@@ -345,7 +345,7 @@ export class Holdings {
     if (!own || (own.set?.id === set?.id && own.isBalanced === isBalanced)) return
     const pin = { ...own, set, isBalanced }
     this.#own.set(key, pin)
-    // Only the set must outlive the process.
+    // Only a change of `set` must be written to disk.
     if (own.set?.id === set?.id) return
     await this.#writeOwn(key, [])
     if (custody?.tracks(key)) await custody.observe(key, pin)
@@ -418,7 +418,7 @@ export class Holdings {
     })
   }
 
-  /** Applies `change` and adds a whole pin's root. An existing root is not announced again. */
+  /** Applies `change` and adds an ungrouped pin's root. An existing root is not announced again. */
   #keepPin(cid: CID, change: RootsChange): Promise<void> {
     const { roots, named } = this.#deps
     return roots.has(cid) ? named.change(change) : roots.add(cid, change)

@@ -10,7 +10,7 @@ export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
 
 export class HoldObstacles {
   readonly #gates = new Map<string, Gate>()
-  /** Keys that a gate refused, or that were released while they failed. */
+  /** Keys that a gate refused, or that were released while their fetch was failing. */
   readonly #hindered = new Set<string>()
   readonly #onRetry: (keys: string[]) => void
 
@@ -30,7 +30,7 @@ export class HoldObstacles {
     return { [Symbol.dispose]: remove }
   }
 
-  /** Waits for the gate of a group, and throws what that throws. */
+  /** Waits for the gate of a group, and passes on the gate's error. */
   async pass({ key, pin }: Replica, signal: AbortSignal): Promise<void> {
     try {
       await this.#gates.get(setOfKey(key))?.(signal, pin.sizeBytes)

@@ -1,6 +1,6 @@
 // Tells the holders of a folder about the locks in its state, through the records of its groups. A new lock covers the
-// whole state, so every group gets a notice, unless it has not changed since a recent one. An admin also releases locks
-// that have been lifted.
+// whole state, so every group gets a notice, unless it is empty or a recent notice covers its current revision. A
+// *notice* (notices.ts) asks holders to keep a manifest. An admin also releases locks that have been lifted.
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'

@@ -1,4 +1,4 @@
-// What a holder stores about locks, and the record with which an admin ends those that are not for compliance.
+// What a holder stores about locks, and the record with which an admin ends governance locks and legal holds.
 // Shapes and keys only; rules.ts has the decisions.
 import { limits } from '../../../core/limits.ts'
 import { count, flag, list, maybe, message, row, type TypeOf, text } from '../../../core/shapes.ts'
@@ -20,9 +20,9 @@ const kept = row('manifest', {
   sinceMs: time,
   root: text('CID', limits.cidCharactersMax),
   sizeBytes: count('size'),
-  /** It counts against the capacity. */
+  /** True if the manifest's blocks count against this machine's capacity. */
   isHeld: flag,
-  /** By how much merging has lengthened the lock of some of its blocks. */
+  /** The most by which merging manifests has lengthened the lock of any listed block. */
   extraMs: time,
 })
 export type Kept = TypeOf<typeof kept>
@@ -40,7 +40,7 @@ export const lockedGroups = message(lockedGroup, { refuse })
 /** A state in a kept manifest, with its folder's name and this machine's wall time when it arrived. */
 export const lockedStates = message(row('state', { name, seenMs: time }), { refuse })
 
-/** Ends governance locks and holds up to a serial. `isReplaced`: a later notice stands for those that remain. */
+/** Ends governance locks and holds up to a serial. `isReplaced`: a later notice covers the locks that remain. */
 const lockRelease = row('release', { serial: count('serial'), isReplaced: flag })
 export type LockRelease = TypeOf<typeof lockRelease>
 export const lockReleases = message(lockRelease, { bytesMax: limits.recordValueBytesMax, refuse })

@@ -1,5 +1,6 @@
 // The manifests that this machine keeps because of locks. Each is a garbage collection root of its own from the moment
-// its notice arrives, so nothing that later happens to records, copies or membership frees it. Only expiry.ts does.
+// its notice arrives, so nothing that later happens to records, copies or membership releases its blocks. Only
+// expiry.ts does; merging replaces a manifest with one that lists the same blocks and more.
 
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
@@ -23,7 +24,7 @@ import { idOfNotice, inForce, outlasts } from './notices.ts'
 import { closestPair, isCapped, joinKept, remainingMs } from './rules.ts'
 
 interface LocksDeps {
-  /** It must outlive this machine's membership. */
+  /** Stores the locks. The table must outlive this machine's membership. */
   table: TransactionalTable
   named: NamedRoots
   store: BlockStore
@@ -36,7 +37,7 @@ export interface LockedSet {
   name: string | undefined
   /** The sum, over the groups, of the content size of each one's largest kept manifest. */
   sizeBytes: number
-  /** Until the last lock with a date ends; undefined if there are only holds. */
+  /** The time until the last lock with a date ends; undefined if there are only legal holds. */
   remainingMs: number | undefined
   hasHold: boolean
   /** `lock.max` ends some lock early. */

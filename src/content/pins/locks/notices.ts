@@ -12,7 +12,7 @@ export const notice = row('lock', {
   /** Higher than the serial of every notice that the author knew for the group. */
   serial: count('serial'),
   revision: count('revision'),
-  /** New holders disregard it. */
+  /** The notice has run out or was released. Holders that have not stored it yet disregard it. */
   isOver: flag,
 })
 export type Notice = TypeOf<typeof notice>
@@ -25,7 +25,7 @@ export const idOfNotice = ({ mode, serial, revision, forMs, untilMs }: Notice): 
 export const inForce = (all: readonly Notice[] = []): Notice[] => all.filter(({ isOver }) => !isOver)
 export const lastSerial = (all: readonly Notice[] = []): number => Math.max(0, ...all.map(({ serial }) => serial))
 
-/** True if `a` is no earlier than `b`, and asks for no less. */
+/** True if `a` has the mode of `b`, was issued no earlier, and locks for at least as long. */
 export function outlasts(a: Notice, b: Notice): boolean {
   const isLater = a.serial >= b.serial && a.revision >= b.revision
   return a.mode === b.mode && isLater && a.forMs >= b.forMs && a.untilMs >= b.untilMs

@@ -5,7 +5,7 @@ import { isReleasableMode, type Now } from '../retention.ts'
 import type { Kept, LockedGroup, LockRelease, Seen } from './formats.ts'
 import { joinNotices, slackOf } from './notices.ts'
 
-/** Zero or less once the lock has run out. */
+/** The time until a lock runs out; zero or less once it has. */
 export function remainingMs({ notice, sinceMs }: Seen, { elapsedMs, wallMs, maxMs }: Now): number {
   const ageMs = Math.max(0, elapsedMs - sinceMs)
   const askedMs = Math.max(notice.forMs - ageMs, notice.untilMs - wallMs) + slackOf(notice.forMs)

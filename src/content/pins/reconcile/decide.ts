@@ -24,7 +24,7 @@ export interface LocalCopies {
 export type Decision =
   /** `retries`: the record may allow a release soon, and nobody will announce that. */
   | { action: 'keep'; retries: boolean }
-  /** The record has lost what this machine knows. */
+  /** Write `pin`, because the record is lost, or lacks a request or revision that this machine has. */
   | { action: 'publish'; pin: Pin }
   /** Keep the blocks, and leave the decision to an admin. */
   | { action: 'orphan' }
@@ -102,7 +102,7 @@ export function decideWithoutRecord(
   return { action: 'publish', pin: { ...pin, holders: [], proven: undefined } }
 }
 
-/** The local value, if it has a request or a revision that the record lacks and has not ended. */
+/** The local value, if it has a newer revision than the record, or an unended request that the record lacks. */
 function lostUpdate({ self, replica, own }: LocalCopies, pin: Pin): Pin | undefined {
   if (own && !hasOwnRequest(own, pin, self) && hasOwnRequest(own, mergePins(pin, own), self)) return own
   return replica && isNewerRevision(replica.pin, pin) ? replica.pin : undefined
@@ -117,8 +117,8 @@ function isSurplus(
   { self, isFull, isReplicated }: LocalCopies & { isReplicated: boolean },
 ): boolean {
   if (!pin || pin.pinRequests.length === 0 || isUnfinishedTrash(replica, pin)) return true
-  // An earlier revision still counts as a copy of most of a group that has too few holders and has outgrown this
-  // machine.
+  // If a group has grown too large for this machine and has too few holders, keep the earlier revision: it still has
+  // most of the blocks.
   const isOutgrown = isFull && replica.verified !== undefined && pin.holders.length < copiesOf(pin)
   return isReplicated && !isOutgrown && !pin.holders.includes(self)
 }

@@ -1,5 +1,5 @@
 // Tracks which copies a leaving machine must still hand over. Replicas of requested pins are released by their
-// coordinators; this covers own copies, the trash, and replicas that were never completed. It deletes nothing.
+// coordinators; this covers own copies, the trash, and incomplete replicas. It deletes nothing.
 
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'

@@ -1,6 +1,6 @@
-// Orphans: copies that have no record when this machine returns from an absence that outlasted the tombstones. The pin
-// may have been removed on purpose, or its record lost with the last other copies, so the blocks stay and nothing is
-// published.
+// Orphans: copies that have no record when this machine returns from an absence so long that tombstones may have been
+// deleted. The pin may have been removed on purpose, or its record lost with the last other copies, so the blocks stay
+// and nothing is published.
 //
 // The wall clock only chooses between publishing a lost record and asking an admin. A wrong clock never deletes a copy.
 
@@ -50,7 +50,7 @@ export class Orphans {
     this.#orphans.add(key)
   }
 
-  /** The key has a record, or no copy any more. */
+  /** Stops tracking a key that has a record again, or no local copy any more. */
   settle(key: string): void {
     this.#unconfirmed.delete(key)
     this.#orphans.delete(key)

@@ -14,7 +14,10 @@ import { holdersProve } from '../proof.ts'
 
 type ReleaseProofDeps = Context & { coordinator: Coordinator; pinSets: PinSets }
 
-/** Undefined unless all requests have ended, or the holders are enough and all pass an audit. */
+/**
+ * The reason to release a copy: all requests have ended, or there are enough holders and all pass an audit. Undefined
+ * if neither applies.
+ */
 export async function reasonToRelease(
   deps: ReleaseProofDeps,
   pin: Pin,

@@ -4,15 +4,15 @@ import { type RingMember, siteOf, sitesOf } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 
 /**
- * In rising order of urgency. `single`: only one copy is wanted. `members`: no member at another site may hold it.
- * `zones`: one could, but the copies go to zones that are not separate sites.
+ * Why content is at only one site, in rising order of urgency. `single`: only one copy is wanted. `members`: no member
+ * at another site may hold it. `zones`: one could, but the copies go to zones that are not separate sites.
  */
 export const siteCauses = ['single', 'copying', 'away', 'zones', 'members', 'room', 'failing'] as const
 export type SiteCause = (typeof siteCauses)[number]
 
 export interface SiteEvidence {
   copies: number
-  /** Members that may hold it. */
+  /** Members that may hold the content. */
   allowed: readonly RingMember[]
   /** Machines with a proven copy, also those that are away and still expected. */
   proven: readonly RingMember[]
@@ -22,7 +22,7 @@ export interface SiteEvidence {
   obstacles: () => (peer: PeerId) => 'copying' | 'away' | 'room' | 'failing' | undefined
 }
 
-/** Undefined if it has proven copies at two sites. */
+/** Undefined if the content has proven copies at two or more sites. */
 export function whyOnOneSite({ copies, allowed, proven, obstacles }: SiteEvidence): SiteCause | undefined {
   const held = sitesOf(proven)
   if (held.size > 1) return undefined

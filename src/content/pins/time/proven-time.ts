@@ -1,4 +1,4 @@
-// The one measure of passed time by which versions, the trash and custody expire. reckoning.ts has the decisions; this
+// Proven time, by which versions, the trash, custody and locks expire. reckoning.ts has the decisions; this
 // keeps the count on disk and reads the clocks of other members.
 
 import { decode, encode } from '@ipld/dag-cbor'
@@ -93,7 +93,7 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
     return this.#reckoning
   }
 
-  /** Online members; those whose clocks were read before come first. */
+  /** Up to `clocksAsked` other online members; those whose clocks were read before come first. */
   #witnesses(): PeerId[] {
     const { membership, presence } = this.#deps
     const known = new Set(this.#reckoning.members.map(([peer]) => peer))

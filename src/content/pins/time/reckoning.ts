@@ -34,7 +34,8 @@ export function unprovenMs({ elapsedMs, zeroMs }: Reckoning, wallMs: number): nu
 }
 
 /**
- * Advances the count after the peer has run for `ranMs` more. `clusterMs` is the time with which it stamps removals.
+ * Advances the count after the peer has run for `ranMs` more. `clusterMs` is the current cluster time
+ * (cluster-time.ts), with which the peer stamps removals.
  */
 export function advanced(before: Reckoning, ranMs: number, wallMs: number, clusterMs: number): Reckoning {
   const ran = { ...before, elapsedMs: before.elapsedMs + ranMs }
@@ -83,8 +84,8 @@ function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
 }
 
 /**
- * Joins the two neighbours that are closest for their age. The lower zero then counts for longer, which only delays
- * expiry.
+ * Joins the two adjacent entries that are closest for their age. The lower zero then counts for longer, which only
+ * delays expiry.
  */
 function merged(lows: Reckoning['lows']): Reckoning['lows'] {
   const nowMs = lows.at(-1)![0]
