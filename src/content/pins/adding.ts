@@ -79,7 +79,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     // A request that was reported as failed must not take effect later, perhaps after the content has been unpinned.
     if (pending)
       await holdings.withdraw(pending).catch((failure: unknown) => {
-        log.warn(`could not record that ${cid} is not pinned: ${sentenceOf(failure)}`)
+        log.warn(`pinning ${cid} failed, and its local pin request could not be withdrawn: ${sentenceOf(failure)}`)
       })
     throw error
   }

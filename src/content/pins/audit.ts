@@ -57,7 +57,7 @@ export class AuditWorker implements Worker {
   }
 
   status(): string {
-    return `audited ${this.#passed + this.#failed} blocks since the start; ${this.#failed} could not be proven`
+    return `audits since this peer started: ${this.#passed} passed, ${this.#failed} failed`
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -211,7 +211,7 @@ export class AuditWorker implements Worker {
       noteAuditFailed(answer)
       if (answer.failedAudits <= pinLimits.auditsFailedMax)
         log.warn(
-          `${peer} ${isUnresponsive ? 'does not answer whether' : 'could not prove that'} it has block ${block} of ${tracked.pin.cid}`,
+          `${peer} ${isUnresponsive ? 'did not answer a request to prove that' : 'could not prove that'} it has block ${block} of ${tracked.pin.cid}`,
         )
       coordinator.recheck(tracked.key)
     }

@@ -35,7 +35,7 @@ export async function targetsHaveRoom(
     // The member's last report may be old, so ask again if it was nearly full.
     if (leftBytes() >= plenty * pin.sizeBytes) return true
     const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
-    await withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for its room', ask, { signal }).catch(
+    await withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for free space', ask, { signal }).catch(
       (error: unknown) => {
         signal?.throwIfAborted()
         log.debug(`${peer} did not say how much room it has: ${sentenceOf(error)}`)

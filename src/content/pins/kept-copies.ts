@@ -129,7 +129,9 @@ export class KeptCopies extends WakeableWorker {
       return true
     } catch (error) {
       signal.throwIfAborted()
-      log.debug(`${root}, which is kept here for a ${copy.reason}, is not repaired yet: ${sentenceOf(error)}`)
+      log.debug(
+        `could not repair the local copy of ${root} (kept for: ${copy.reason}); will retry: ${sentenceOf(error)}`,
+      )
       return false
     }
   }

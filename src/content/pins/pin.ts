@@ -136,7 +136,7 @@ const versionedPin: Shape<Pin> = {
   pack: (pin) => [version, ...(pinRow.pack(pin as PinRow) as unknown[])],
   read(values, refuse) {
     const [found, ...rest] = Array.isArray(values) ? values : []
-    if (found !== version) throw refuse('a pin of another version')
+    if (found !== version) throw refuse('a pin of another version of the format')
     return pinRow.read(rest, refuse)
   },
 }

@@ -298,7 +298,7 @@ export class Pins implements AsyncDisposable {
     if (silent.size === 0 || silent.size < Math.min(coordinator.copies, owners)) return
     throw new PinsError(
       'PINS_UNREACHED',
-      `there may be more pins: ${silent.size} members did not answer (${[...silent].join(', ')}); ask again when they are back`,
+      `there may be more pins: ${silent.size} ${silent.size === 1 ? 'member' : 'members'} did not answer (${[...silent].join(', ')}); try again when more are online`,
       { retryable: true },
     )
   }

@@ -100,7 +100,7 @@ export async function allProve(
     const verdicts = await Promise.all(members.map((peer) => askForProof(deps, peer, samples, signal)))
     const failed = members.filter((_, index) => verdicts[index] === 'failed')
     if (failed.length > 0)
-      deps.log.warn(`${root} is kept on this machine, because verification failed on ${failed.join(', ')}`)
+      deps.log.warn(`${root} is kept on this machine, because ${failed.join(', ')} failed to prove a copy`)
     return verdicts.every((verdict) => verdict === 'proven')
   }
   if (pick) return await eachProves([await randomSample(deps, root, members, signal, pick)])
@@ -131,7 +131,7 @@ export async function askForProof(
     return samples.every(({ bytes }) => bytes) ? 'proven' : 'unchecked'
   } catch (error) {
     signal?.throwIfAborted()
-    log.debug(`${peer} was not asked for proof: ${sentenceOf(error)}`)
+    log.debug(`${peer} gave no valid answer to an audit: ${sentenceOf(error)}`)
     // A malformed answer counts as a failure.
     return codeOf(error) === 'PIN_INVALID' ? 'failed' : 'silent'
   }

@@ -31,7 +31,7 @@ export function answerCalls(deps: ServeDeps): AnswerCall {
     if (!deps.membership.proven(from))
       throw new PinsError(
         'NOT_MEMBER',
-        'the contacted peer has not proven that you are a member; join the cluster first',
+        'the contacted peer has no proof that this machine is a member of its cluster; try again, or join the cluster first',
       )
     return answers.encode(await handleRequest(deps, requests.decode(bytes), from))
   }

@@ -192,7 +192,7 @@ export class Upgrades extends WakeableWorker {
   async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<boolean> {
     const { peers, presence, records, table, clock } = this.#deps
     const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
-      withDeadline(clock, groupTimes.probeMs, `asking for the release of ${peer}`, work, { signal }).catch(
+      withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
         () => undefined,
       )
     const answer = presence.seesPeer(peer)

@@ -97,9 +97,11 @@ export class Coordinator extends WakeableWorker {
   status(): string {
     const { votes, seesMajority, mayAdd } = this.#deps.presence
     if (!seesMajority && !mayAdd)
-      return `sees ${votes.seen} of ${votes.joined} members, and changes nothing until it sees more`
+      return `voters online: ${votes.seen} of ${votes.joined}; copies are not moved or replaced until more than half are online`
     const short = this.#unsettled.size
-    return short === 0 ? 'every pin that it manages has its copies' : `pins that still lack copies: ${short}`
+    return short === 0
+      ? 'every pin that it manages has its copies'
+      : `pins and groups with copies to make or release: ${short}`
   }
 
   /** Tracks the current value of a record that this machine owns, and schedules a decision on it. */

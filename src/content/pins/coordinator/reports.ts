@@ -73,7 +73,7 @@ export async function reportToCoordinators(
         for (const progress of chunksOf(some, pinLimits.perMessage))
           await peers.ask(peer, { kind: 'report', progress }, 'noted')
     } catch (error) {
-      log.debug(`${peer} was not notified of ${some.length} copies: ${sentenceOf(error)}`)
+      log.debug(`could not report the progress of local copies to their coordinator ${peer}: ${sentenceOf(error)}`)
     }
   }
   await Promise.all(
@@ -141,7 +141,12 @@ function holderOf(
       ? { peer, state: 'away', doneBytes: answer?.doneBytes ?? 0, why: awayText(peer, presence) }
       : undefined
   if (!answer && presence.isUnresponsive(peer, { hasCopy: false }))
-    return { peer, state: 'failing', doneBytes: 0, why: 'it is online, but does not answer requests about pins' }
+    return {
+      peer,
+      state: 'failing',
+      doneBytes: 0,
+      why: 'the machine is online, but does not answer requests about pins',
+    }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
   // The member's progress report arrived after it was released. It will not be asked or audited soon, so it would be
   // shown as fetching indefinitely.
@@ -219,7 +224,7 @@ function whyNot(
   if (isTooLarge) return tooLarge(pin, coordinator)
   if (full > 0) {
     const unused = pin.pinRequests.some(({ offload }) => offload)
-      ? ', and the machine that offloaded it is not used'
+      ? ', and the machine that offloaded it is excluded from holding a copy'
       : ''
     const why = `${full} ${full === 1 ? 'member has' : 'members have'} no room for it${unused}; ${contentAdvice.findRoomForPin}`
     return { cause: 'room', why }

@@ -74,7 +74,7 @@ async function ask({ peers, clock, log, outcome, signal }: Round, peer: PeerId, 
       }
     } catch (error) {
       if (signal.aborted) return
-      log.debug(`${peer} did not report its progress: ${sentenceOf(error)}`)
+      log.debug(`the request to ${peer} to hold copies failed: ${sentenceOf(error)}`)
       outcome.asked.push({ peer, answered: false })
       for (const { tracked } of list.slice(at)) {
         forgetAnswers(tracked, peer)
@@ -134,7 +134,7 @@ async function write(
     if (write === 'remove') await records.remove(tracked.key, { context, signal })
     else await copyLog.around(changes, () => records.put(tracked.key, encodePin(write), { context, signal }))
   } catch (error) {
-    log.debug(`${tracked.key} was not written: ${sentenceOf(error)}`)
+    log.debug(`could not update the record ${tracked.key}: ${sentenceOf(error)}`)
     outcome.failed.add(tracked.key)
   }
 }

@@ -107,7 +107,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     // If losses were found, the summary is valid only if the folder's state has not changed during the search.
     const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
     const why = opened.isPaused
-      ? 'the folder is paused on this machine, and its latest changes have no copies'
+      ? 'the folder is paused on this machine, and its latest changes have no proven copies'
       : this.worker.failure
     if (!isProven && why !== undefined) return { ...unproven, state: 'waiting', why, cause: 'failing' }
     const verdict = isProven ? { ...summary, ...(lost && { lost }) } : unproven

@@ -107,7 +107,9 @@ export class Grouping extends WakeableWorker {
     if (!this.isActive) return 'waits until all members are upgraded, and the holders of the folder are online'
     return (
       this.failure ??
-      (this.#uncovered ? 'new blocks are being grouped' : `all blocks are in ${this.#set.records.size} groups`)
+      (this.#uncovered
+        ? 'new blocks are being grouped'
+        : `all blocks are in groups (${this.#set.records.size} in total)`)
     )
   }
 

@@ -263,7 +263,7 @@ export class Groups {
       const { absent, isComplete } = await this.probe([cid], { ...options, first: pin.holders })
       if (absent.length === 0) return await session.get(cid, options)
       isLost ||= isComplete
-      throw new PinsError('NOT_KEPT', `no member has ${cid}`)
+      throw new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
     }
     const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
     return contents ?? (isLost ? 'lost' : undefined)

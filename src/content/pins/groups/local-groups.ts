@@ -77,7 +77,7 @@ export class LocalGroups extends WakeableWorker {
   }
 
   status(): string {
-    return `${counted(this.#pending.size, 'new group is', 'new groups are')} not proven on another machine yet`
+    return `${counted(this.#pending.size, 'new group is', 'new groups are')} waiting for enough proven copies`
   }
 
   get(key: string): LocalGroup | undefined {

@@ -36,7 +36,8 @@ export type Contents = Record<Section, readonly Entry[]>
 const { fanOut, blocksMax } = groupLimits
 const format = 1
 
-const refuse = (what: string): PinsError => new PinsError('PIN_INVALID', `a group's manifest has ${what}`)
+const refuse = (what: string): PinsError =>
+  new PinsError('PIN_INVALID', `a group's manifest is invalid: it has ${what}`)
 const bounds = { bytesMax: limits.blockBytesMax, refuse }
 const linkOf = (codec: number): Shape<CID> => ({
   pack: (value) => value,

@@ -202,9 +202,10 @@ export class PinSets extends WakeableWorker {
         if (pin.set) this.#due.add(key)
         else if (isGroup(pin) && pin.group.set && pin.pinRequests.length > 0) sets.set(setOfKey(key), pin)
       }
-      for (const [id, pin] of sets) await attempt(`${id} was not compared with its pin`, this.#checkParent(pin, signal))
+      for (const [id, pin] of sets)
+        await attempt(`could not compare the set ${id} with its pin's record`, this.#checkParent(pin, signal))
       for (const key of this.#deps.holdings.ownKeys())
-        await attempt(`${key} did not get new groups`, this.#rebuild(key, signal))
+        await attempt(`could not check or rebuild the groups of ${key}`, this.#rebuild(key, signal))
       for (const key of this.#convertible())
         await attempt(`${key} was not divided into groups`, this.#convert(key, signal))
     }

@@ -80,7 +80,7 @@ export class Holder extends WakeableWorker {
   status(): string {
     const { holdings, room } = this.#deps
     const waiting = [...holdings.open()]
-    const holds = `holds ${counted(holdings.size - waiting.length, 'pin')}, ${formatSize(room.usedBytes)}`
+    const holds = `holds ${counted(holdings.size - waiting.length, 'pin or group', 'pins or groups')}, ${formatSize(room.usedBytes)}`
     if (waiting.length === 0) return holds
     const failing = waiting.find((replica) => this.isFailing(replica))
     const reason = failing ? `; ${failing.cid}: ${this.stateOf(failing).why}` : ''
@@ -151,7 +151,7 @@ export class Holder extends WakeableWorker {
   async release(replica: Replica, reason: Reason): Promise<void> {
     this.#toRecheck.delete(replica)
     if (this.isFailing(replica) && !this.stateOf(replica).isFull) this.#obstacles.noteHindered(replica.key)
-    this.#abort(replica, 'it is not needed here any more')
+    this.#abort(replica, 'the copy is not needed here any more')
     await this.#deps.holdings.release(replica, reason)
     if (replica.wasHeld || replica.pin.group) this.#deps.room.noteReleased()
   }
@@ -193,7 +193,8 @@ export class Holder extends WakeableWorker {
     if (known && admission.isPreferred && !known.isPreferred) this.#update(known, { retryAtMs: 0 })
     const rewrites = known?.pin.group?.rewrites ?? 0
     const replica = await holdings.take(key, pin)
-    if (isAddedAgain(replica, this.stateOf(replica), pin)) this.#restart(replica, 'it was added again', noObstacle)
+    if (isAddedAgain(replica, this.stateOf(replica), pin))
+      this.#restart(replica, 'the content was added again', noObstacle)
     // The coordinator may choose another member until the fetch has found out how much is here already.
     if (mayNotFit)
       this.#update(replica, { isFull: true, why: refused?.why ?? 'checking which blocks are already stored' })
@@ -266,7 +267,9 @@ export class Holder extends WakeableWorker {
     room.isRepairing = isRechecking
     holdings
       .noteRecheck(isRechecking)
-      .catch((error: unknown) => log.debug(`the check of all replicas was not recorded: ${sentenceOf(error)}`))
+      .catch((error: unknown) =>
+        log.debug(`could not save whether a check of all replicas is pending: ${sentenceOf(error)}`),
+      )
   }
 
   #recheck(replica: Replica): void {
@@ -284,7 +287,7 @@ export class Holder extends WakeableWorker {
     if (claimed.length === 0) return await this.#withdrawals
     for (const replica of claimed) this.#update(replica, { doneBytes: 0 })
     const storing = Promise.all(claimed.map((replica) => holdings.incomplete(replica))).catch((error: unknown) =>
-      log.debug(`broken copies were not recorded: ${sentenceOf(error)}`),
+      log.debug(`could not mark damaged copies as incomplete on disk: ${sentenceOf(error)}`),
     )
     this.#withdrawals = Promise.all([this.#withdrawals, this.#report(claimed)]).then(() => {})
     await Promise.all([storing.then(() => this.wake()), this.#withdrawals])
@@ -350,7 +353,9 @@ export class Holder extends WakeableWorker {
       signal: stop.signal,
     }
     const running = fetchBatch(this.#deps, batch)
-      .catch((error: unknown) => log.debug(`${replicas.length} pins are fetched one by one: ${sentenceOf(error)}`))
+      .catch((error: unknown) =>
+        log.debug(`a batch of ${replicas.length} pins failed; fetching them one by one: ${sentenceOf(error)}`),
+      )
       .finally(() => {
         for (const replica of replicas) {
           this.#fetching.delete(replica)
@@ -463,7 +468,7 @@ export class Holder extends WakeableWorker {
     const failure = { code, why, hasPartial: holdings.hasPartial(replica) }
     const { action, state } = afterFailure(replica, this.stateOf(replica), failure, clock.monotonicMs())
     this.#update(replica, state)
-    log.debug(`${replica.cid} is not held yet: ${why}`)
+    log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
     // Collect the fetched blocks, or a pin that is larger than stated would accumulate over repeated attempts.
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()

@@ -69,8 +69,8 @@ export class Reconciler extends WakeableWorker {
 
   status(): string {
     return this.#unregistered > 0
-      ? `${counted(this.#unregistered, 'local pin is', 'local pins are')} not known to others yet`
-      : 'all pins are known'
+      ? `${counted(this.#unregistered, 'local pin is', 'local pins are')} not recorded in the cluster yet`
+      : 'no local pin is waiting to be recorded in the cluster'
   }
 
   /** Records may have been lost with their owners, so every copy is checked soon. */
