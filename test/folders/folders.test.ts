@@ -295,10 +295,10 @@ test('a folder can be read and opened from its copies when its only machine is l
   await clock.until(ben.set('photos', { id: 'bens', keepMs: 1 }, undefined))
   await clock.until(ben.publishHead('bens', { peer: 'B' as PeerId, ...head }))
   await clock.until(ben.setPinned('bens', [state.root]))
-  assert.deepEqual(await clock.until(folders.unixfsRoot('photos')), state.state.top!.picture)
+  assert.deepEqual(await clock.until(folders.unixfsRoot('photos')), state.state.top!.unixfsRoot)
   const opened = await clock.until(folders.join({ name: 'photos', path: '/photos', mode: 'both' }))
   await clock.advance(10_000)
-  assert.deepEqual(opened.state.state.top?.picture, state.state.top!.picture)
+  assert.deepEqual(opened.state.state.top?.unixfsRoot, state.state.top!.unixfsRoot)
 })
 
 test('a folder is open again after a crash that came before its closing was published', async () => {

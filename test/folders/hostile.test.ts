@@ -39,8 +39,8 @@ async function put(bytes: Uint8Array) {
 async function lying(rows: Record<string, Partial<Row>>): Promise<Directory> {
   const named = Object.entries(rows).map(([name, row]) => [name, { ...emptyRow, ...row }] as const)
   const names = await put(nodes.encode({ rows: named, parts: undefined }))
-  const sums = { pictureBytes: 0, items: 1, files: 1, bytes: 1, copies: 0, odd: 0, oldestMs: undefined, latestMs: 0 }
-  return { names, picture: names, ...sums }
+  const sums = { unixfsBytes: 0, items: 1, files: 1, bytes: 1, copies: 0, odd: 0, oldestMs: undefined, latestMs: 0 }
+  return { names, unixfsRoot: names, ...sums }
 }
 
 function entryOf(writer: string, count: number, more: object = {}): Entry {

@@ -124,7 +124,7 @@ test('a lost block of a UnixFS directory is rebuilt, not fetched', async () => {
   const nodes = new Nodes({ reader: blocks, local: new MemoryBlocks(), writer: blocks })
   const edits = [{ path: 'new', before: undefined, now: fileOf('new') }]
   const { state } = await editState({ nodes }, machine.state, edits, { writer: 'm~1', nowMs: 2 })
-  assert.ok(!blocks.asked.some((cid) => cid.equals(machine.state.top!.picture)))
+  assert.ok(!blocks.asked.some((cid) => cid.equals(machine.state.top!.unixfsRoot)))
   await assertDescribed(nodes, state.top, 1)
 })
 

@@ -87,7 +87,7 @@ export async function assertDescribed(nodes: Nodes, directory: Directory | undef
   const { cid, tsize } = build(
     shown.map(({ name, item, below }) => {
       if (item.type !== 'folder') return { name, cid: item.cid, tsize: item.dagBytes }
-      return below ? { name, cid: below.picture, tsize: below.pictureBytes } : { name, ...build([]) }
+      return below ? { name, cid: below.unixfsRoot, tsize: below.unixfsBytes } : { name, ...build([]) }
     }),
   )
   const all = [...(await allShown(nodes, directory)).values()]
@@ -97,11 +97,11 @@ export async function assertDescribed(nodes: Nodes, directory: Directory | undef
   )
   const starts = rows.flatMap(([, { live, below }]) => [...live.map(({ atMs }) => atMs), below?.latestMs ?? 0])
   assert.deepEqual(
-    { ...directory, picture: directory.picture.toString() },
+    { ...directory, unixfsRoot: directory.unixfsRoot.toString() },
     {
       names: directory.names,
-      picture: cid.toString(),
-      pictureBytes: tsize,
+      unixfsRoot: cid.toString(),
+      unixfsBytes: tsize,
       items: all.length,
       files: sizes.length,
       bytes: sizes.reduce((sum, size) => sum + size, 0),

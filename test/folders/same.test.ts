@@ -19,8 +19,8 @@ const item = fc.oneof(
 const entry = { dot, item, atMs: few, isCopy: fc.boolean() }
 const version = fc.record({ ...entry, untilMs: few, by: fc.option(dot, { nil: undefined }) })
 const time = fc.option(few, { nil: undefined })
-const sums = { pictureBytes: few, items: few, files: few, bytes: few, copies: few, odd: few, latestMs: few }
-const below = fc.record({ names: cid, picture: cid, ...sums, oldestMs: time })
+const sums = { unixfsBytes: few, items: few, files: few, bytes: few, copies: few, odd: few, latestMs: few }
+const below = fc.record({ names: cid, unixfsRoot: cid, ...sums, oldestMs: time })
 const row: fc.Arbitrary<Row> = fc.record({
   live: fc.array(fc.record(entry), { maxLength: 2 }),
   past: fc.array(version, { maxLength: 2 }),

@@ -79,7 +79,7 @@ export async function* onlyIn(
   now: Directory | undefined,
   above = '',
 ): AsyncGenerator<Content & { entry: Entry; present: Row | undefined }> {
-  if (snapshot.picture.equals(now?.picture)) return
+  if (snapshot.unixfsRoot.equals(now?.unixfsRoot)) return
   for await (const some of nodes.differences(snapshot.names, now?.names))
     for (const [name, row, present] of some) {
       const known = present ? contentsOf(present) : []

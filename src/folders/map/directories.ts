@@ -24,7 +24,7 @@ export interface DirectoriesDeps {
 
 export interface UpdateDeps extends DirectoriesDeps {
   form: Form
-  /** The bucket tree is never read as UnixFS, so its directories get `noBytes` as their `picture`. */
+  /** The bucket tree is never read as UnixFS, so its directories get `noBytes` as their `unixfsRoot`. */
   isBucketTree?: boolean
 }
 
@@ -83,7 +83,7 @@ export class DirectoryUpdate {
     const { copies, oldestMs, latestMs } =
       summaryAfter(original ?? emptySummary, this.#removed, this.#added) ?? (await nodes.summaryOf({ cid: names }))
     const { items, files, bytes, odd } = totals
-    return { names, picture: cid, pictureBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
+    return { names, unixfsRoot: cid, unixfsBytes: tsize, items, files, bytes, copies, odd, oldestMs, latestMs }
   }
 
   async #write(): Promise<void> {
@@ -116,7 +116,7 @@ export class DirectoryUpdate {
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
     if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
     // A block of the old UnixFS directory may be lost or corrupt. Any other error will recur in the rebuild.
-    return await changeDirectoryLinks(deps, this.#original.picture, this.#links).catch(() => undefined)
+    return await changeDirectoryLinks(deps, this.#original.unixfsRoot, this.#links).catch(() => undefined)
   }
 }
 
@@ -140,7 +140,7 @@ async function rebuild(deps: UpdateDeps, names: CID): Promise<Part & { totals: T
 
 async function linkTo({ nodes, form }: UpdateDeps, { name, item, below }: Shown): Promise<PackedLink> {
   if (item.type !== 'folder') return packed({ name, cid: item.cid, tsize: item.dagBytes })
-  if (below) return packed({ name, cid: below.picture, tsize: below.pictureBytes })
+  if (below) return packed({ name, cid: below.unixfsRoot, tsize: below.unixfsBytes })
   const { cid, tsize } = await putDirectory({ profile: profiles[form], writer: nodes }, [])
   return packed({ name, cid, tsize })
 }

@@ -106,8 +106,8 @@ const versionsMost = mapLimits.versionsLast + mapLimits.versionsMax
 
 const directory = row('directory', {
   names: cid('CID'),
-  picture: cid('CID'),
-  pictureBytes: count('size'),
+  unixfsRoot: cid('CID'),
+  unixfsBytes: count('size'),
   items: count('number of items'),
   files: count('number of files'),
   bytes: count('size'),

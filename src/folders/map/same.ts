@@ -49,7 +49,7 @@ function isSameMode(a: Item, b: Item): boolean {
 }
 
 function isSameDirectory(a: Directory, b: Directory): boolean {
-  return a.names.equals(b.names) && a.picture.equals(b.picture) && sums.every((sum) => a[sum] === b[sum])
+  return a.names.equals(b.names) && a.unixfsRoot.equals(b.unixfsRoot) && sums.every((sum) => a[sum] === b[sum])
 }
 
-const sums = ['pictureBytes', 'items', 'files', 'bytes', 'copies', 'odd', 'oldestMs', 'latestMs'] as const
+const sums = ['unixfsBytes', 'items', 'files', 'bytes', 'copies', 'odd', 'oldestMs', 'latestMs'] as const

@@ -58,13 +58,13 @@ export type Summary = Pick<Directory, 'copies' | 'oldestMs' | 'latestMs'>
 export type Vector = ReadonlyMap<string, number>
 
 /**
- * A directory: the root of its rows (`names`), its UnixFS root (`picture`), and totals over all visible items below it.
+ * A directory: the root of its rows (`names`), its UnixFS root (`unixfsRoot`), and totals over all visible items below it.
  */
 export interface Directory {
   readonly names: CID
-  readonly picture: CID
+  readonly unixfsRoot: CID
   /** The size of the UnixFS DAG. A block that occurs several times is counted each time. */
-  readonly pictureBytes: number
+  readonly unixfsBytes: number
   /** `items` counts files, links and directories; `files` omits directories; `bytes` is the size of the content. */
   readonly items: number
   readonly files: number

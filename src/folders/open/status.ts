@@ -73,7 +73,7 @@ export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}
     name: opened.name,
     path: opened.path,
     mode: folder.access === 'write' ? opened.mode : 'receive',
-    cid: top?.picture,
+    cid: top?.unixfsRoot,
     state:
       on.state === 'paused' || on.failure !== undefined || folder.isKnown === false
         ? 'paused'

@@ -61,7 +61,7 @@ export class AllFolders implements AsyncDisposable {
 
   /** The UnixFS root of a folder that is open here, from its local state alone. */
   localUnixfsRoot(name: string): { root: CID; space: PrivateFolder | undefined } | undefined {
-    const root = this.get(name)?.state.state.top?.picture
+    const root = this.get(name)?.state.state.top?.unixfsRoot
     return root && { root, space: this.#openRoute(name)?.private }
   }
 

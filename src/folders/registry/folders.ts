@@ -190,7 +190,7 @@ export class Folders implements AsyncDisposable {
       // It was created, and nothing has been written yet.
       if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
     }
-    return (await this.top(name, options))?.picture
+    return (await this.top(name, options))?.unixfsRoot
   }
 
   /** Like `unixfsRoot`, but returns the top directory of the map. */

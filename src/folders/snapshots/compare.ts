@@ -25,7 +25,7 @@ export interface Pair {
 
 /** Yields the differing files in unsorted batches. Throws if a node cannot be read. */
 export async function* differingFiles(nodes: Nodes, pair: Pair, above = ''): AsyncGenerator<Differing[]> {
-  if (pair.before?.picture.equals(pair.now?.picture)) return
+  if (pair.before?.unixfsRoot.equals(pair.now?.unixfsRoot)) return
   for await (const some of nodes.differences(pair.before?.names, pair.now?.names)) {
     const all = some.map(([name, before, now]) => {
       return { path: above + name, before, now, gone: onlyIn(before, now), come: onlyIn(now, before) }

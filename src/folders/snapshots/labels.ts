@@ -49,7 +49,7 @@ export function listed(snapshots: readonly Snapshot[]): Listed[] {
   const same = Map.groupBy(
     inOrder,
     ({ kind, label, atMs, top, lockedUntilMs }) =>
-      `${top.picture} ${lockedUntilMs} ${kind === 'massChange' ? atMs : label}`,
+      `${top.unixfsRoot} ${lockedUntilMs} ${kind === 'massChange' ? atMs : label}`,
   )
   const all = Array.from(same.values(), (some) => ({ snapshot: some[0]!, ids: some.map(idOf) }))
   const byLabel = Map.groupBy(all, ({ snapshot }) => snapshot.label)

@@ -80,10 +80,10 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
  */
 async function withoutMoved(nodes: Nodes, emptied: Pair[], whole: Pair): Promise<Pair[]> {
   if (emptied.length === 0) return emptied
-  const byContent = Map.groupBy(emptied, ({ before }) => `${before!.picture}`)
+  const byContent = Map.groupBy(emptied, ({ before }) => `${before!.unixfsRoot}`)
   const enters: Pair['enters'] = (name, before, now) => {
     if (!isWatched(name) || !now?.files) return false
-    const source = before?.files ? undefined : byContent.get(`${now.picture}`)?.pop()
+    const source = before?.files ? undefined : byContent.get(`${now.unixfsRoot}`)?.pop()
     return source === undefined
   }
   for await (const _ of differingFiles(nodes, { ...whole, enters }));

@@ -135,8 +135,8 @@ export class MassReports {
   ): Promise<Measured> {
     const { clock } = this.#deps
     const { nodes, state } = this.#folder.state
-    const [last, unixfsRoot] = [this.#measured.get(ids[0]!), `${state.top?.picture}`]
-    const isRestored = snapshot.top.picture.equals(state.top?.picture)
+    const [last, unixfsRoot] = [this.#measured.get(ids[0]!), `${state.top?.unixfsRoot}`]
+    const isRestored = snapshot.top.unixfsRoot.equals(state.top?.unixfsRoot)
     if (last && (last.unixfsRoot === unixfsRoot || (!isFresh && !isRestored && clock.monotonicMs() < last.nextMs)))
       return last.loss
     // Only a view (a folder opened just for reading) fetches the snapshot's map here. Others do so in the background.

@@ -183,7 +183,7 @@ async function* search(access: Access, { words, most = 200 }: Args): AsyncGenera
       if (matches(name))
         found.push({ kind: 'folder', name, ref: name, folder: name, path: '', size: top?.bytes ?? null })
       if (!state || !top) continue
-      for await (const match of matchesInFolder(state.reader, { name, root: top.picture }, matches, { signal }))
+      for await (const match of matchesInFolder(state.reader, { name, root: top.unixfsRoot }, matches, { signal }))
         if (found.push(match) >= Number(most)) return found.slice(0, Number(most))
     }
     return found.slice(0, Number(most))

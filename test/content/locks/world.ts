@@ -36,7 +36,7 @@ function machineOf(peer, call) {
     async readLocked(path, point) {
       const kept = lockedFolders(program().components, program().store, name, {})
       const { folder, top } = await call(lockedContent(kept, name, { atMs: 0, names: [], ...point }))
-      const { cid } = await call(resolvePath(folder, { root: top.picture, path: [path] }, {}))
+      const { cid } = await call(resolvePath(folder, { root: top.unixfsRoot, path: [path] }, {}))
       return Buffer.from((await call(folder.get(cid))).bytes).toString()
     },
   }

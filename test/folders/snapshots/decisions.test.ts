@@ -48,7 +48,7 @@ test('a snapshot writes only the nodes that have versions', async () => {
   const [put, written] = [nodes.put.bind(nodes), []]
   nodes.put = (block) => written.push(block) && put(block)
   const kept = await withoutVersions({ nodes, form: 3 }, ben.state.top)
-  assert.deepEqual([kept.oldestMs, `${kept.picture}`], [undefined, `${ben.state.top.picture}`])
+  assert.deepEqual([kept.oldestMs, `${kept.unixfsRoot}`], [undefined, `${ben.state.top.unixfsRoot}`])
   assert.ok(written.length <= 6, `${written.length} blocks`)
 })
 

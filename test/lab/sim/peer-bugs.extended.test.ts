@@ -64,7 +64,7 @@ test('a status that always says safe is caught', async (t) => {
 })
 
 test('a wait that returns at once is caught', async (t) => {
-  const settledOf = ({ options, state }) => ({ name: options.name, cid: `${state.state.top?.picture}`, copies: 0 })
+  const settledOf = ({ options, state }) => ({ name: options.name, cid: `${state.state.top?.unixfsRoot}`, copies: 0 })
   replaceOperations(t, ({ online }) => ({ wait: async () => ({ folders: online.folders.all().map(settledOf) }) }))
   await assertCaught(['peer', 2, 'wait returns only when the work is done'])
 })

@@ -42,7 +42,7 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
   const users = usersOf(view)
   // A machine whose clock is behind keeps the versions that have expired for the others.
   const timely = users.filter((peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs)
-  const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.picture}`))
+  const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
   const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
   const count = Math.max(unixfsRoots.size, roots.size)
   if (!judged.check('all have the same', count === 1 && !unixfsRoots.has('undefined'), `there are ${count} states`))

@@ -116,7 +116,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
 async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>> {
   const found = new Set<string>()
   for (const folder of folders) {
-    const waiting: CID[] = (await folder.snapshots()).map(({ snapshot }) => snapshot.top.picture)
+    const waiting: CID[] = (await folder.snapshots()).map(({ snapshot }) => snapshot.top.unixfsRoot)
     for (const one of folder.states) waiting.push(...[(await folder.read(one))?.state.bucket?.names ?? []].flat())
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
       const block = found.has(keyOfBlock(cid)) ? undefined : await folder.get(cid).catch(() => undefined)

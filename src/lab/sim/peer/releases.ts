@@ -126,7 +126,7 @@ export class ReleaseWatch {
       if (this.#ended.has(id) || byPeer.size === 0) return []
       const states = [...byPeer.values()]
       const latest = states.find((one) => states.every((other) => includes(one, other)))
-      const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.picture] : [])))
+      const files = (latest ? [latest] : states).map(({ top }) => new Set(keysOf(top ? [top.unixfsRoot] : [])))
       return files.reduce((a, b) => a.intersection(b))
     })
     return [...keysOf(this.#world.pool?.pinned.flatMap((dag) => (mayHaveEnded(dag) ? [] : dag.root)) ?? []), ...current]

@@ -87,7 +87,7 @@ async function checkDirectory(peer: Peer, machines: FolderMachines, settled: Set
   const [{ disk }, { top }] = [machines.get(peer.name), folder.state.state]
   const unshared = disk.unreported
   // Compare only if the state is still the reported one: another machine's change may have arrived since.
-  const differences = named.cid === `${top?.picture}` ? await differencesOf(folder, disk) : []
+  const differences = named.cid === `${top?.unixfsRoot}` ? await differencesOf(folder, disk) : []
   for await (const cid of contentsSince(folder.state.nodes, undefined, { ...folder.state.state, top }))
     unshared.delete(`${cid}`)
   const [wrong] = [...differences, ...unshared.values().map((path) => `has not shared ${path}`)]

@@ -69,7 +69,7 @@ export function entryOf({ name, item, below, entries, isCopy }: Shown): FolderEn
   return {
     name,
     type: item.type,
-    cid: item.type === 'folder' ? (below?.picture.toString() ?? null) : item.cid.toString(),
+    cid: item.type === 'folder' ? (below?.unixfsRoot.toString() ?? null) : item.cid.toString(),
     size: item.type === 'folder' ? (below?.bytes ?? 0) : item.sizeBytes,
     files: item.type === 'folder' ? (below?.files ?? 0) : 1,
     changedMs,

@@ -156,7 +156,7 @@ export async function lockedContent(
   const { folder, snapshot, name: shown } = findListed(lists.flat(), label)
   const rivals = lists
     .flat()
-    .filter((one) => one.name === shown && !one.snapshot.top.picture.equals(snapshot.top.picture))
+    .filter((one) => one.name === shown && !one.snapshot.top.unixfsRoot.equals(snapshot.top.unixfsRoot))
   if (rivals.length > 0)
     throw new FoldersError(
       'SNAPSHOT_INVALID',

@@ -43,7 +43,7 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
         const { item, below, space, name: last } = await locate(needFolders(), { name, file, cid }, signal)
         const about = { name: last, type: item.type, ...(space && { private: true }) }
         if (item.type !== 'folder') return { ...about, cid: `${item.cid}`, size: item.sizeBytes }
-        return { ...about, cid: below?.picture.toString() ?? null, size: below?.bytes ?? 0 }
+        return { ...about, cid: below?.unixfsRoot.toString() ?? null, size: below?.bytes ?? 0 }
       }),
     read: (name, file, { cid, offset, length, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -65,7 +65,7 @@ export function folderReads(deps: FolderReadsDeps): Pick<PeerFolders, 'stat' | '
         const { item, below, space, name: last } = await locate(needFolders(), { name, file }, signal)
         if (item.type !== 'folder') throw new FilesError('NOT_DIRECTORY', `'${file}' is a file, not a directory`)
         if (!below?.items) throw new FoldersError('FOLDER_PATH_UNKNOWN', `there are no files in '${last}'`)
-        const cid = below.picture
+        const cid = below.unixfsRoot
         yield* reading.stream(name, 'cat', { signal, resolved: { root: cid, path: [], space } }, (content, _, signal) =>
           zipOf(content, { cid }, { name: last, only, atMs: clock.nowMs(), signal }),
         )
@@ -104,7 +104,7 @@ async function versionOf(folder: OpenFolder, names: string[], cid: string): Prom
   const matches = (other: CID | undefined) => other?.toString() === cid
   // Check the current entry first, because the map does not store a conflict copy under its displayed name.
   const current = await currentOf(folder, names)
-  if (current && matches(current.item.type === 'folder' ? current.below?.picture : current.item.cid)) return current
+  if (current && matches(current.item.type === 'folder' ? current.below?.unixfsRoot : current.item.cid)) return current
   const { nodes, state } = folder.state
   let row: Row | undefined
   for (const [level, name] of names.entries())

@@ -127,7 +127,7 @@ export async function writeDirectory(
   top: Directory,
   { names, output, signal }: Pick<RestoreRequest, 'names' | 'signal'> & { output: string },
 ): Promise<{ path: string; files: number }> {
-  const { cid } = await resolvePath(reader, { root: top.picture, path: names }, { signal })
+  const { cid } = await resolvePath(reader, { root: top.unixfsRoot, path: names }, { signal })
   await fetchDag?.(cid)
   const asItWas = { preserveMode: true, preserveMtime: true, attributesAt: attributesBelow(nodes, top, names) }
   return await writeTo({ reader, random }, cid, output, { ...asItWas, signal }).catch((error: unknown) => {

@@ -101,7 +101,7 @@ async function lostFilesIn(
 ): Promise<number> {
   const absent = async (blocks: readonly CID[]): Promise<readonly CID[]> =>
     (await replication.set.probe(blocks, { signal })).absent
-  if ((await absent([snapshot.top.picture])).length > 0) return snapshot.top.files
+  if ((await absent([snapshot.top.unixfsRoot])).length > 0) return snapshot.top.files
   const files = versionsIn(state.nodes, snapshot.top, new Breaks(clock), { signal })
   let count = 0
   for await (const { isCurrent } of incompleteFiles({ reader: state.reader, absent }, files, { signal }))
@@ -188,7 +188,7 @@ export function shownSnapshot({
   snapshot: { kind, atMs, dot, top, lockedUntilMs },
   isLocal,
 }: Kept): SnapshotInfo {
-  const content = { files: top.files, size: top.bytes, cid: top.picture.toString() }
+  const content = { files: top.files, size: top.bytes, cid: top.unixfsRoot.toString() }
   const lock = lockedUntilMs !== undefined && { lockedUntil: timeOf(lockedUntilMs) }
   return {
     label: name,

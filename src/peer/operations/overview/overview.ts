@@ -194,7 +194,7 @@ export class Overview implements PeerOverview, Worker {
     const online = this.#deps.online()
     for (const { options, state } of online?.folders?.all() ?? []) {
       const { name } = options
-      const root = state.state.top?.picture
+      const root = state.state.top?.unixfsRoot
       const size = state.state.top?.bytes ?? null
       if (matches(name)) yield { kind: 'folder', name, ref: name, folder: name, path: '', size }
       if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })

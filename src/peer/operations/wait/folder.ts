@@ -68,7 +68,7 @@ export class FolderWork {
     this.settled = {
       name,
       path,
-      cid: top?.picture.toString() ?? null,
+      cid: top?.unixfsRoot.toString() ?? null,
       files: top?.files ?? 0,
       copies: replication.copies,
     }
