@@ -5,9 +5,10 @@ import { isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
 import type { Directory, Dot, Entry, Row, Snapshot, Summary, Version } from '../map/types.ts'
+import { isRestore } from '../state/writers.ts'
 import { noticedMsOf } from './labels.ts'
 import { massLimits } from './limits.ts'
-import { isRestore, lostOf } from './losses.ts'
+import { lostOf } from './losses.ts'
 
 export type MassSnapshot = Extract<Snapshot, { kind: 'massChange' }>
 

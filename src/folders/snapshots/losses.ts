@@ -1,4 +1,5 @@
 // Counts the files that were deleted or rewritten between two states. Content that has only moved is no loss.
+
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -7,6 +8,7 @@ import { BlockIndex } from '../../core/block-index.ts'
 import { isSameContent, isSameDot, machineOf } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import type { Directory, Dot, Loss, Row, Summary, Version } from '../map/types.ts'
+import { isRestore } from '../state/writers.ts'
 import { type Differing, differingFiles, type FileEntry, filesOf, type Pair } from './compare.ts'
 import { massLimits } from './limits.ts'
 
@@ -132,12 +134,6 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   const [writer = ''] = [...writers].sort(([, a], [, b]) => b - a)[0] ?? []
   return { ...found, added: Math.max(0, found.added - found.moved), writer, machine: machineOf({ writer }) }
 }
-
-/**
- * Recognizes the writer ID that restores use. Other changes that do not come from a directory use it too, except
- * commits.
- */
-export const isRestore = ({ writer }: Dot): boolean => /r(-\d+)?$/.test(writer)
 
 function take(counts: BlockIndex, { item }: FileEntry): boolean {
   const left = counts.get(item.cid) ?? 0

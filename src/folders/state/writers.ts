@@ -39,6 +39,12 @@ export function isCommit({ writer }: Dot): boolean {
   return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
 }
 
+/** True if the dot belongs to a restore, or to another change that came from neither a directory nor a commit. */
+export function isRestore({ writer }: Dot): boolean {
+  // The random part of a disk's writer ID can end in `r` too.
+  return /r(-\d+)?$/.test(writer) && !/~[\w-]{8}(=[\w-]{6})?(-\d+)?$/.test(writer)
+}
+
 export function isOwnWriter(identity: Identity, writer: string): boolean {
   return parseWriter(identity, writer) !== undefined
 }

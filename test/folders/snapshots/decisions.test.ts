@@ -1,4 +1,5 @@
 // The pure decisions about snapshots: merging, expiry, the start of a mass change, and reading `--at`.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -10,6 +11,7 @@ import { listed } from '../../../src/folders/snapshots/labels.ts'
 import { massLimits, snapshotLimits } from '../../../src/folders/snapshots/limits.ts'
 import { LossWindow } from '../../../src/folders/snapshots/loss-window.ts'
 import { expired } from '../../../src/folders/snapshots/schedule.ts'
+import { isRestore } from '../../../src/folders/state/writers.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
 import { Machine } from '../machines.ts'
 
@@ -111,4 +113,10 @@ test('--at takes a time or a label, and refuses a word that is both', async () =
   assert.deepEqual(await read(undefined, '2020-01-02'), { atMs: 0, snapshot: '2020-01-02' })
   for (const given of [['2020-01-02'], ['neither'], ['1d', 'audit']])
     await assert.rejects(read(...given), { code: 'REQUEST_INVALID' })
+})
+
+test('an edit on a disk is no restore, even if the random part of its writer ID ends in r', () => {
+  const onDisk = ['anna~1234567r', 'anna~12345r-2', 'anna~1234567r=12345r']
+  for (const writer of onDisk) assert.equal(isRestore({ writer, count: 1 }), false, writer)
+  for (const writer of onDisk) assert.equal(isRestore({ writer: `${writer}r`, count: 1 }), true, writer)
 })
