@@ -7,6 +7,7 @@ import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { expandPath } from '../../peer/home/local-path.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { sayExisting } from './folder-checks.ts'
@@ -59,7 +60,7 @@ export const registerFolderSet: Register = (folder) =>
 const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
   const keepMs = durationFlag(output, '--keep', flags.keep)
   const lean = flags.lean as boolean | undefined
-  const path = flags.path ? resolve(flags.path as string) : undefined
+  const path = flags.path ? resolve(expandPath(flags.path as string)) : undefined
   const keepMonthly = countFlag('--keep-monthly', flags.keepMonthly)
   const keepYearly = countFlag('--keep-yearly', flags.keepYearly)
   const budget = flags.historyMax as string | undefined
