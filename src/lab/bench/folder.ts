@@ -123,7 +123,9 @@ export async function countOf(folder: string): Promise<number> {
 
 async function overwrite(path: string, sizeBytes: number): Promise<void> {
   await using file = await open(path, 'r+')
-  await file.write(Uint8Array.of(7), 0, 1, Math.floor(sizeBytes / 2))
+  const middle = Math.floor(sizeBytes / 2)
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, middle)
+  await file.write(Uint8Array.of(~buffer.readUInt8()), 0, 1, middle)
 }
 
 async function until(holds: () => Promise<boolean>, signal: AbortSignal, everyMs: number): Promise<void> {
