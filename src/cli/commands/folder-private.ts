@@ -85,7 +85,7 @@ export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>):
     move: 'the folder is being made private',
     copies: 'its unencrypted copies stay until the encrypted ones are proven',
     lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',
-    machines: `its unencrypted copies stay for ${peers.join(', ')}`,
+    machines: `its unencrypted copies stay while the conversion waits for ${peers.join(', ')}`,
   }
   return [`  ${texts[waitingFor]}${why === undefined ? '' : `: ${why}`}`]
 }

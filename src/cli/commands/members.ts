@@ -70,7 +70,7 @@ export const registerMembers: Register = (parent) => {
       )
       if (acceptLoss)
         output.say(
-          "a private folder that only that machine could read now opens only with its recovery key: 'potluck folder recover'",
+          "a private folder that only that machine could read now opens only with its recovery key ('potluck folder recover') or a recovery kit ('potluck kit restore')",
         )
       output.say(accessKeysEnded)
     }),

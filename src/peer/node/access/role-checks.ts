@@ -24,7 +24,7 @@ export async function requireMayLeave(cluster: Cluster, options: Abortable): Pro
 export async function requireMayBeForgotten(cluster: Cluster, peer: PeerId, options: Abortable): Promise<void> {
   if ((await countSoleReads(cluster, peer, options)) === 0) return
   throw refused(
-    `${peer} is the only reader of a private folder, which would then open only with its recovery key; if that machine is lost for good, add --accept-loss`,
+    `${peer} is the only reader of a private folder, which would then open only with its recovery key or a recovery kit; if that machine is lost for good, add --accept-loss`,
   )
 }
 
