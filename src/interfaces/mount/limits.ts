@@ -1,4 +1,3 @@
-// The sizes and durations that bound the work of a mount.
 // Limits and delays of the file system of a mount and of its staged changes.
 const MiB = 1024 ** 2
 
