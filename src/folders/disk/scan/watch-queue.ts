@@ -109,9 +109,7 @@ export class WatchQueue {
     this.#againAtMs = this.#deps.clock.monotonicMs() + diskLimits.watchAgainMs
     const why = sentenceOf(error)
     if (why !== this.#failure)
-      this.#deps.log.warn(
-        `cannot watch ${this.#root} for changes, so it is scanned periodically instead: ${why}`,
-      )
+      this.#deps.log.warn(`cannot watch ${this.#root} for changes, so it is scanned periodically instead: ${why}`)
     this.#failure = why
   }
 }
