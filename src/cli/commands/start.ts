@@ -20,6 +20,7 @@ import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openRunningPage, showPage } from '../browser.ts'
 import { type Context, Interrupted } from '../context.ts'
 import { define, type Register } from '../define.ts'
+import { returnFreeMemory } from '../free-memory.ts'
 import { loaded } from '../loaded.ts'
 import { escapeControls, type Output } from '../output.ts'
 import { lowerPriority } from '../priority.ts'
@@ -44,12 +45,12 @@ export const registerStart: Register = (parent) =>
       ],
       ['--network <kind>', 'private (default: only machines with the secret connect) or open (public IPFS)'],
       ['--name <name>', 'name of this machine (default: the host name)'],
-      ['--zone <name>', 'location of this machine; replicas are spread across zones'],
+      ['--zone <name>', 'location of this machine; copies are spread across zones'],
       ['--capacity <size>', 'storage offered to the cluster, such as 500GB; 0 stores nothing for others'],
-      ['--copies <n>', 'number of replicas of each folder and record, and the default for pins (default 3)'],
+      ['--copies <n>', 'number of copies of each folder and record, and the default for pins (default 3)'],
       [
         '--repair-grace <time>',
-        'how long a member may be offline before its replicas are rebuilt elsewhere (default 12h)',
+        'how long a member may be offline before its copies are rebuilt elsewhere (default 12h)',
       ],
       ['--hub', 'act as a hub: relay connections and answer provider queries over HTTP'],
       ['--routing <host:port>', "address of a hub's HTTP routing API (default 0.0.0.0:8102); port 0 picks a free port"],
@@ -155,6 +156,7 @@ async function start(
     ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
+  scope.defer(returnFreeMemory(systemClock))
   await output.result(ready, readyLines.join('\n'))
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
