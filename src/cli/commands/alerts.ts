@@ -4,7 +4,9 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 
 export const registerAlerts: Register = (parent) => {
-  const alerts = parent.command('alerts').description('test the alerts about problems, or dismiss a problem')
+  const alerts = parent
+    .command('alerts')
+    .description('send a test alert, or dismiss the alert about a lost off-site copy')
   define(alerts, {
     name: 'dismiss',
     args: '<id>',

@@ -233,7 +233,7 @@ export class Members implements Membership, AsyncDisposable {
 
   /** One sentence about this peer's place in the cluster. */
   status(): string {
-    if (this.standing === 'none') return 'this peer relays for a cluster and is not a member of it'
+    if (this.standing === 'none') return 'this peer is a hub: it relays for a cluster and is not a member of it'
     if (this.standing === 'forgotten') return sentenceOfTrouble(this.forgetting())
     return membershipText(this.self, [...this.#listing().values()])
   }
