@@ -65,9 +65,12 @@ export const limits = {
   filesInFlightMax: 16,
   /** Levels of one file's DAG. With 174 links per node, 2^53 bytes need 6; no other layout comes near this limit. */
   fileDepthMax: 64,
-  /** Links that the walk of a DAG has found and not followed yet: those of 25 nodes as wide as a block allows. */
+  /** Links that a DAG walk has found but not followed yet. Enough for 25 nodes with as many links as fit a block. */
   walkItemsMax: 1_000_000,
-  /** Nodes with links that a walk remembers, so that it follows each once (some 100 bytes each): 4 PiB of 1 MiB leaves. */
+  /**
+   * Nodes with links that a walk remembers in order to visit each only once, at about 100 bytes per node. Enough for 4
+   * PiB of 1 MiB leaves.
+   */
   walkNodesMax: 4_000_000,
   /**
    * A transfer that moves this much per `times.stallMs` is slow, but not stalled. The largest block then takes 32 min.
@@ -130,7 +133,7 @@ export const limits = {
   proofsBytesMax: (1 + secretsKeptMax) * proofBytes,
   /** The largest request or answer between members. It bounds what a peer must buffer for one message. */
   callBytesMax: 2 * MiB,
-  /** Requests that one peer may have with us unanswered, over one connection. */
+  /** Unanswered requests that a peer may have sent to this one over one connection. */
   callsInFlightMax: 512,
   /** Requests queued for one peer. Beyond this the peer is too slow, and further calls fail. */
   callsWaitingMax: 4_096,
@@ -159,7 +162,10 @@ export const limits = {
   recordValueBytesMax: 64 * KiB,
   /** Key of a record, in bytes. Keys are paths that people type, and must fit into `tableKeyBytesMax`. */
   recordKeyBytesMax: 512,
-  /** Concurrent values of one key. More come from a program that writes without reading; sixteen of the largest are 1 MiB. */
+  /**
+   * Concurrent values of one key. A key gets more only if a program writes without reading first. Sixteen values of the
+   * largest size take 1 MiB.
+   */
   recordSiblingsMax: 16,
   /** Siblings of one key that peers exchange. Each side of a network split can have added `recordSiblingsMax`. */
   recordSiblingsHeldMax: 256,

@@ -44,8 +44,9 @@ export interface Member extends Claim {
 }
 
 export interface Trouble {
-  /** `what` describes the problem and `mend` the remedy. They are joined into one sentence. */
+  /** Describes the problem. */
   what: string
+  /** The remedy. It is joined with `what` into one sentence. */
   mend: string
 }
 

@@ -23,7 +23,10 @@ export interface Passing {
 export interface Using extends Abortable {
   /** False if the caller writes the bytes to a file, so the store need not keep them too. */
   isKept?: boolean | undefined
-  /** Does not wait for a block that all suppliers lack, or have sent wrong: `use` throws NO_PROVIDERS, and `fetchAll` leaves it out. */
+  /**
+   * Do not wait for a block that every supplier lacks or has sent with wrong bytes. For such a block `use` throws
+   * NO_PROVIDERS, and `fetchAll` skips it.
+   */
   skipsLacking?: boolean | undefined
 }
 
@@ -149,7 +152,7 @@ export interface HeldBytes {
   readonly lostBytes: number
   /** The size of a held block; 0 if the block is not held or not stored. */
   heldSizeOf(cid: CID): number
-  /** `begin` is called whenever a collection begins; the returned function stops that. */
+  /** Calls `begin` at the start of every garbage collection. The returned function unsubscribes. */
   countHeld(begin: () => HeldCount): () => void
 }
 
@@ -266,9 +269,12 @@ export interface Network {
   connected(): Connected[]
   /** Dials a multiaddr or a known peer. Throws DIAL_FAILED with the reason. */
   connect(target: string | PeerInfo, options?: Abortable): Promise<PeerId>
-  /** Opens a stream, dialing if need be; of several protocols the first that the peer speaks. Throws PROTOCOL_UNSUPPORTED, DIAL_FAILED. */
+  /**
+   * Opens a stream with the first of `protocols` that the peer supports, dialing if necessary. Throws
+   * PROTOCOL_UNSUPPORTED or DIAL_FAILED.
+   */
   open(peer: PeerId | PeerInfo, protocols: string[], options?: Abortable): Promise<Channel>
-  /** The streams of a protocol that this peer has opened to another, and that one of the two has not closed yet. */
+  /** Counts the streams of a protocol that this peer has opened to `peer` and that are not yet closed on both sides. */
   openStreams?(peer: PeerId, protocol: string): number
   /** Serves a protocol; the stream is aborted if the handler throws. Returns a function that stops serving. */
   handle(
@@ -291,7 +297,10 @@ export interface ServerWatch {
 
 export interface Dht {
   readonly watch?: ServerWatch
-  /** Right after the start: resolves when a bootstrap peer is known as a server, or the first dials have failed. Undefined later. */
+  /**
+   * Just after startup, returns a promise that resolves when a bootstrap peer is known to be a DHT server or the first
+   * dials have failed. After that, returns undefined.
+   */
   joining?(options: Abortable): Promise<void> | undefined
   /** Whether a lookup of the multihash finds this peer as a provider. */
   listsSelf?(multihash: Uint8Array, options: Abortable): Promise<boolean>
@@ -313,11 +322,14 @@ export interface Dht {
 export interface Broadcast {
   /** Sends to the current subscribers. Returns the number of recipients, which may be 0. Throws GOSSIP_TOO_LARGE. */
   publish(topic: string, bytes: Uint8Array): Promise<number>
-  /** Calls back for every message of others; the returned function stops that. */
+  /** Calls the listener for every message from another peer. The returned function unsubscribes. */
   subscribe(topic: string, listen: (message: { from: PeerId; bytes: Uint8Array }) => void): () => void
 }
 
-/** Signatures of this peer's identity, and checks of others'. Synchronous, so that a simulation stays in order. */
+/**
+ * Signs with this peer's identity, and verifies other peers' signatures. Synchronous, so that a simulation runs in a
+ * fixed order.
+ */
 export interface Signer {
   readonly self: PeerId
   sign(bytes: Uint8Array): Uint8Array

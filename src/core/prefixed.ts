@@ -5,7 +5,7 @@ import type { Table, TableOperation, TransactionalTable } from './ports.ts'
 export function prefixed(table: TransactionalTable, prefix: string): TransactionalTable
 export function prefixed(table: Table, prefix: string): Table
 export function prefixed(table: Table, prefix: string): TransactionalTable {
-  // '0' follows '/'.
+  // The exclusive end of the keys with this prefix: '0' is the character after '/'.
   const end = `${prefix.slice(0, -1)}0`
   const moved = (operations: TableOperation[]): TableOperation[] =>
     operations.map((one) => ('put' in one ? { ...one, put: prefix + one.put } : { delete: prefix + one.delete }))

@@ -41,7 +41,7 @@ let last: { text: string; cid: CID } | undefined
 function parseCid(text: string, whole = text): CID {
   if (last?.text === text) return last.cid
   try {
-    // Decoding takes time that grows with the square of the length.
+    // Check the length first, because decoding takes quadratic time.
     if (text.length > limits.cidCharactersMax) throw new Error('too long')
     last = { text, cid: CID.parse(text) }
     return last.cid

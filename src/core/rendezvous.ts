@@ -28,7 +28,10 @@ function isNode(text: string): boolean {
   return labels.length === 4 && labels.every((label) => /^(0|[1-9]\d*)$/.test(label) && Number(label) < 256)
 }
 
-/** `key` is base64url. Nodes that do not fit are left out: one that answers leads to the others. */
+/**
+ * Formats a rendezvous address; `key` is base64url. Bootstrap nodes that do not fit into `charactersMax` are left out,
+ * since any one that answers is enough to find the rest.
+ */
 export function rendezvousAddress(key: string, nodes: RendezvousNodes): string {
   const whole = `${prefix}${key}@${nodes.replaceAll(',', '+')}`
   return whole.length <= charactersMax ? whole : whole.slice(0, whole.lastIndexOf('+', charactersMax))

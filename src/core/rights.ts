@@ -38,8 +38,9 @@ export interface Permission {
   /** The API operation that checks this permission before it starts; with `option`, only if that option is set. */
   operation?: string
   option?: string
-  /** Keys of records that receivers accept only from a permitted author: for any write, or only for removals. */
+  /** Keys of records for which receivers accept any write only from a permitted author. */
   writes?: RegExp
+  /** Keys of records for which receivers accept a removal only from a permitted author. */
   removes?: RegExp
 }
 

@@ -66,13 +66,15 @@ export interface Protection {
 }
 
 /**
- * A `replica` is held for the cluster, an `own` copy was pinned here, and a `written` group was made here and is not proven
- * elsewhere yet. Other roots have no protection: their content is in one of these three, or is not promised to anybody.
+ * Decides how the blocks of a copy are protected when its root is released. A `replica` is held for the cluster, an
+ * `own` copy was pinned here, and a `written` group was made here and is not proven elsewhere yet. Other roots need no
+ * protection: their content is also in one of these three, or is not promised to anybody.
  */
 export function protectionOf(copy: 'replica' | 'own' | 'written', root: CID, reason: Reason): Protection {
   const next = reason.kind === 'proven' ? reason.root : reason.kind === 'superseded' ? reason.by : undefined
   const isProven = reason.kind === 'proven' && reason.root.equals(root)
-  // Holders that prove a written group have accepted its locks.
+  // The locks of a written group need no roots of their own if holders have proven it, and so accepted its locks, or if
+  // a later revision keeps all its blocks here.
   const locks = !(copy === 'written' && (isProven || (reason.kind === 'superseded' && reason.isExtension)))
   if (reason.isVoluntary) return { locks }
   if (next && (copy === 'written' || reason.kind === 'superseded'))
@@ -116,7 +118,10 @@ export abstract class NamedRoots {
   /** Installs a guard. The returned function removes it. */
   abstract guard(guard: Guard): () => void
 
-  /** Keeps a root under a name. It supersedes the one that was there, and the one under the name `drops`. */
+  /**
+   * Keeps a root under a name, replacing the previous one. The root named `drops`, if given, is released in the same
+   * change.
+   */
   keep(
     name: string,
     root: CID,

@@ -10,7 +10,7 @@ import type { PeerId } from './peer.ts'
 
 const numbers = { type: 1, data: 2 } as const
 const rsa = 0
-/** Shorter keys can be broken, and longer ones take a while to check. */
+/** The accepted range of key sizes. Shorter keys can be broken, and longer ones are slow to verify. */
 const bitsMin = 2_048
 const bitsMax = 8_192
 

@@ -236,7 +236,8 @@ export function message<T>(
   shape: Shape<T>,
   { bytesMax = Number.POSITIVE_INFINITY, refuse }: { bytesMax?: number; refuse: Refuse },
 ): Message<T> {
-  // The messages of `refuse` blame the sender or the disk, which is wrong for an encoding error.
+  // The messages of `refuse` blame the sender or the disk. An encoding error is this peer's own, so keep the error's
+  // code but replace its message.
   const refuseOwn: Refuse = (what) => Object.assign(refuse(what), { message: `cannot store or send ${what}` })
   return {
     encode(value) {

@@ -3,13 +3,13 @@
 
 export const times = {
   /**
-   * A part of a peer is idle after this long without an event. Polls that run once a minute have seen that event by
-   * then.
+   * A component counts as idle after this long without an event. It is over a minute, so that polls that run once a
+   * minute see the last event first.
    */
   idleAfterMs: 75_000,
   /** An idle peer runs its checks and bookkeeping together this often, so that disks can sleep. At most `proofEveryMs`. */
   batchEveryMs: 6 * 3_600_000,
-  /** Those periodic checks keep an idle peer active for this long. Checks that have begun run to their end. */
+  /** How long an idle peer stays active for each batch of checks. Checks that have begun run to their end. */
   batchActiveMs: 15_000,
   /** A peer notices within this time that its machine has slept, during which timers stand still. */
   sleepCheckMs: 5_000,
@@ -88,7 +88,10 @@ export const times = {
   folderClockSlackMs: 3_600_000,
   /** The default retention of a file's version, counted from when it was replaced. */
   folderKeepMs: 30 * 24 * 3_600_000,
-  /** A retention period shorter than this deletes nothing for this long after it is set: time to correct `90` to `90d`. */
+  /**
+   * A retention period shorter than this deletes nothing until this long after it was set. That gives the user time to
+   * correct `90` (seconds) to `90d`.
+   */
   folderRetentionGraceMs: 3_600_000,
   /** How often expired versions are deleted. */
   folderForgetEveryMs: 24 * 3_600_000,

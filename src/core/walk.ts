@@ -73,7 +73,10 @@ export function kindOf({ code }: CID, links: readonly CID[]): Kind {
   return links.length === 0 && code !== codecs.dagCbor ? 'data' : 'index'
 }
 
-/** Adds nodes of `base` to `seen`. It descends both DAGs level by level, only into nodes that they do not share. */
+/**
+ * Adds nodes of `base` to `seen`, so that the walk skips the subtrees that `root` shares with it. Descends both DAGs
+ * level by level, and only into nodes that they do not share.
+ */
 async function markShared(
   deps: WalkDeps,
   { base, root, seen, breaks, signal }: Abortable & { base: CID; root: CID; seen: BlockIndex; breaks: Breaks },
@@ -119,7 +122,7 @@ async function linksAt(
   try {
     return linksOf(block)
   } catch {
-    // The block may be malformed, but must still be kept.
+    // Treat a malformed block as one without links, since it must still be kept.
     return []
   }
 }

@@ -32,7 +32,8 @@ function scriptHashers(): BlakeHashers {
 }
 
 function loadLibrary(): [{ blake2b: typeof blake2b }, { blake3: typeof blake3 }] {
-  // The bundler includes only what a plain `require` names. The global one of `node -e` would search the working directory.
+  // The bundler includes a module only if a plain `require` call names it. Outside the bundle, avoid the global
+  // `require` that `node -e` defines, since it would search the working directory.
   const isBundled = typeof require === 'function' && !('require' in globalThis)
   if (isBundled) return [require('@noble/hashes/blake2.js'), require('@noble/hashes/blake3.js')]
   const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)

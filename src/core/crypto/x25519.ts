@@ -47,7 +47,7 @@ export function x25519PublicOfEd25519(publicKey: Uint8Array): Uint8Array {
   return new Uint8Array(Buffer.from(u.toString(16).padStart(2 * x25519KeyBytes, '0'), 'hex').reverse())
 }
 
-/** By Fermat's little theorem; 0 for 0. */
+/** The inverse modulo `prime`, by Fermat's little theorem. Returns 0 for 0. */
 function inverse(value: bigint): bigint {
   let result = 1n
   let base = value % prime

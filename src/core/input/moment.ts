@@ -52,7 +52,7 @@ const timeOfDay =
 /** NaN if the value is not a date or time. */
 function absoluteMoment(typed: string, direction: Direction, nowMs: number): number {
   if (/^@\d+$/.test(typed)) return Number(typed.slice(1)) * 1000
-  // Conflict copies have `18.05.11` in their names.
+  // Also accept a time with dots after a date, such as `18.05.11`, as in the names of conflict copies.
   const value = typed
     .replace(/\bnoon$/, '12:00')
     .replace(/(?<=\d{4}.* )\d\d(\.\d\d){1,2}$/, (time) => time.replaceAll('.', ':'))

@@ -3,7 +3,7 @@
 import { numberReadings } from './number.ts'
 import { normalizeValue } from './text.ts'
 
-/** For a duration that is normally hours or days. */
+/** Checks a duration that is normally hours or days, where `30` (seconds) or `6M` (minutes) is probably a mistake. */
 export function durationWarning(text: string): string | undefined {
   const value = normalizeValue(text)
   const [seconds = 0] = numberReadings(value)
@@ -14,7 +14,7 @@ export function durationWarning(text: string): string | undefined {
   return decimalPointWarning(text)
 }
 
-/** For a point in time, where a bare number counts seconds from now. */
+/** Checks a point in time. A bare number counts seconds from now, even if it looks like a date or a Unix time. */
 export function momentWarning(text: string): string | undefined {
   const value = normalizeValue(text)
   const date = /^(20\d\d)(0[1-9]|1[0-2])([0-3]\d)$/.exec(value)
@@ -24,7 +24,7 @@ export function momentWarning(text: string): string | undefined {
   return durationWarning(text)
 }
 
-/** For a size that is normally given in `unit`. */
+/** Checks a size that is normally given in `unit`, where a small bare number (bytes) is probably a mistake. */
 export function sizeWarning(text: string, unit: 'MB' | 'GB'): string | undefined {
   const [bytes = 0] = numberReadings(normalizeValue(text))
   const [name, plausibleBytes] = unit === 'GB' ? ['gigabytes', 1e6] : ['megabytes', 1e4]

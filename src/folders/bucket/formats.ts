@@ -43,8 +43,9 @@ const version = row('version', {
   isNull: flag,
   isMarker: flag,
   writtenMs: time,
-  /** When the version was first and last replaced. It becomes current again when its successors are deleted. */
+  /** When the version was first replaced. */
   replacedMs: maybe(time),
+  /** When it was last replaced. Cleared if it becomes current again because its successors were deleted. */
   noncurrentMs: maybe(time),
   /** The extension of the file's own item, which holds its S3 metadata. */
   extension: maybe(bytes('extension', mapLimits.extensionBytesMax)),

@@ -101,7 +101,8 @@ export class KeyVersions {
       if (!isSameFile(one, this.latest)) this.#imply({ ...one, isNull: !this.latest && one.writtenMs <= sinceMs })
     const { current } = this
     if (file || !current) return
-    // Where the time of a deletion was purged or has expired, this is the latest that it can have been.
+    // The file was deleted outside S3, so imply a delete marker. If the time of the deletion was purged or has expired,
+    // use the latest possible time.
     const deletedMs = row?.past[0]?.untilMs ?? Math.max(current.writtenMs, row ? top!.latestMs : forgottenMs)
     this.#imply(this.#version(current.id, undefined, deletedMs))
   }
@@ -230,7 +231,7 @@ export class KeyVersions {
   }
 }
 
-/** The keys whose stored versions differ between two states, and whether the later state has any. */
+/** Yields each key whose stored versions differ between two states, and whether it has versions in the later one. */
 export async function* changedKeys(
   nodes: Nodes,
   before: Directory | undefined,

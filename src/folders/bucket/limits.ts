@@ -27,7 +27,8 @@ export const bucketLimits = {
    * period is longer. Holders, which enforce locks separately, have no such cap.
    */
   clockDoubtMs: 30 * dayMs,
-  /** How often an active peer checks for new rules or a new day, and how many versions of a key one commit expires. */
+  /** How often an active peer checks for new lifecycle rules or a new day. */
   lifecycleCheckMs: 60_000,
+  /** How many versions of a key one commit expires. */
   expiredTogether: 64,
 } as const

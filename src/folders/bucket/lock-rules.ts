@@ -54,7 +54,8 @@ export function annotated<T extends Annotated>(
   if (retention === undefined || addedMs === 0) return { ...before, tags, hold }
   const why = addedMs < 0 && protectionOf({ ...before, hold: undefined }, context)
   if (why) throw new FoldersError('LOCKED', why)
-  // After a clock has jumped ahead, a short extension must not end a lock that has most of its period left.
+  // If the old lock may only seem over because the clock has jumped ahead, keep its start time. Otherwise a short
+  // extension would end a lock that has most of its period left.
   const isDoubtful = old && addedMs > 0 && old.untilMs <= context.nowMs && !context.hasPassed(old)
   const sinceMs = isDoubtful ? old.sinceMs : context.nowMs
   return {

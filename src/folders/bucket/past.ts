@@ -36,7 +36,10 @@ export function isWithin(names: readonly string[], path: string | undefined): bo
   return names.length === 0 || (path !== undefined && `${path}/`.startsWith(`${names.join('/')}/`))
 }
 
-/** By path, the version that was current at a time or withdrawn within `graceMs` before it. For a directory it reads every key. */
+/**
+ * Maps each path within `names` to the version that was current at `atMs`, or was withdrawn within `graceMs` before
+ * then. If `names` is a directory, this reads every key of the bucket.
+ */
 export async function versionsAt(
   nodes: Nodes,
   state: State,

@@ -65,7 +65,7 @@ export class Committer {
   #last: Register | undefined
   /** The register after the last commit, if the folder's state includes every commit in it. */
   #written: (Read & { before: string; atMs: number }) | undefined
-  /** This machine's commits since a state was last covered by the groups. */
+  /** Counts this machine's commits since the groups last covered a new state. `since` is the CID of that state. */
   #ungrouped: { since?: string | undefined; commits: number } = { commits: 0 }
 
   constructor(deps: CommitterDeps, folder: OpenFolder) {
@@ -83,7 +83,7 @@ export class Committer {
     const { content } = change
     let staged: Staged | undefined
     if (content && content.sizeBytes > commitLimits.inlineBytesMax) {
-      // No transfer is wasted on a change that would be refused now.
+      // Try the change first, so that no transfer is wasted on one that would be refused now.
       await this.view.sync(signal)
       await change.decide(this.#folder.state.state)
       const blocks = await this.#folder.replication.set.blocksOf([content.cid], { signal })
@@ -103,13 +103,14 @@ export class Committer {
   async settle(signal: AbortSignal): Promise<boolean> {
     const last = this.#last
     const register = this.#isBusy() && last ? last : (await this.view.sync(signal)).register
-    // Another member may have settled this machine's commits, and `#untilProven` learns of that through `#last`.
+    // Update `#last`, unless it has changed meanwhile. Another member may have settled this machine's commits, and
+    // `#untilProven` learns of that only through `#last`.
     if (this.#last === last) this.#last = register
     const listed = new Set(register.writers.flatMap((one) => one.staged.map((staged) => stagedId(one, staged))))
     for (const id of this.#settled.difference(listed)) this.#settled.delete(id)
     if (listed.size === 0) return this.#running !== undefined
     for (const id of await this.#settledIn(register, signal)) this.#settled.add(id)
-    // While commits keep coming, the next one removes the settled manifests.
+    // While commits keep coming, skip the separate write: the next commit removes the settled manifests.
     if (this.#isBusy() || this.#settled.size === 0) return true
     await this.#turns.run(async () => {
       const read = await readRegister(this.#deps, this.view.id, { signal })
@@ -132,7 +133,8 @@ export class Committer {
     const { clock, records } = this.#deps
     const [written, key] = [this.#written, registerPrefix + this.view.id]
     if (!written || clock.monotonicMs() - written.atMs > commitTimes.knownMs) return undefined
-    // The local replica may be one commit behind.
+    // Any other version in the local replica suggests a later write. `written.before` is accepted because the replica
+    // may be one commit behind.
     const isLatest = ['none', written.before, written.version].includes(records.votes.readAlone(key).context)
     return isLatest && records.votes.hasMajority(key) && this.#hasRoom(written) ? written : undefined
   }
@@ -160,7 +162,8 @@ export class Committer {
     using lease = this.#folder.store.lease('a commit')
     await using writer = this.#folder.store.writer(lease)
     for (let attempt = 0; ; attempt++) {
-      // Right after a commit the register is known, and the next compare-and-set confirms that.
+      // Right after a commit, use the cached register instead of reading it. If it is outdated, the compare-and-set
+      // fails.
       const known = attempt === 0 ? this.#known() : undefined
       this.#written = undefined
       const read = known ?? (await this.#withRoom(signal))
@@ -174,7 +177,8 @@ export class Committer {
         continue
       }
       const explain = async (error: unknown): Promise<never> => {
-        // A full disk here or a missing majority may be the cause, and then is the error to report.
+        // The real cause may be a full disk here or a missing majority. Check both, so that their error is thrown
+        // instead.
         await draft.store()
         if (known && codeOf(error) === 'COPIES_UNAVAILABLE') await this.view.sync(signal)
         throw error
@@ -226,7 +230,7 @@ export class Committer {
     return [...batch.values()]
   }
 
-  /** The register, once it has room for more manifests. */
+  /** Waits until the register has room for more manifests, and returns it. Throws COPIES_UNAVAILABLE on timeout. */
   async #withRoom(signal: AbortSignal): Promise<Read> {
     const { clock, onStaged } = this.#deps
     for (const sinceMs = clock.monotonicMs(); clock.monotonicMs() - sinceMs < commitTimes.deadlineMs; ) {
@@ -259,7 +263,8 @@ export class Committer {
     const nodes = (
       await Promise.all(trees.map((tree) => nodesSince(state.nodes, draft.state[tree], durable?.[tree])))
     ).flat()
-    // A first commit lists the whole map, which may not fit into memory.
+    // A first commit lists the whole map, which may not fit into memory. So if there are many nodes, store them first
+    // and pass only their CIDs.
     const areFew = nodes.length <= commitLimits.nodesInMemoryMax
     if (!areFew) await draft.store()
     const blocks = [

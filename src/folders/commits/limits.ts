@@ -23,15 +23,17 @@ export const commitLimits = {
   manifestsMax: 512,
   /** Beyond this many writers, a register drops those whose commits are settled, so that it fits into a record. */
   writersMax: 32,
-  /** Commits of each writer whose keys are listed, and the size of a key's hash. A collision only causes a retry. */
+  /** How many of each writer's latest commits have their keys listed in the register. */
   recentMax: 4,
+  /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
   /** The largest object that counts as a backup program's lock file. A lock file of restic has about 150 bytes. */
   lockBytesMax: 1_024,
   /** With this much free space, the last measurement is reused: so much is unlikely to be used up within `roomMs`. */
   plentyBytes: 1024 * MiB,
-  /** Transfer rates for staging: below the first it times out, and below the second one more member is asked. */
+  /** Staging times out if it is slower than this. */
   bytesPerMsMin: 100,
+  /** If staging is slower than this, one more member is asked. */
   bytesPerMsExpected: 10_000,
 } as const
 
@@ -44,8 +46,9 @@ export const commitTimes = {
   secondCopy: { leastMs: 1_000, mostMs: 5_000 },
   /** How long a non-voter is skipped after it was too slow to take a second copy. */
   slowMs: 10_000,
-  /** How long a read without a majority may take to merge the last commits, and how long a failure is cached. */
+  /** How long a read without a majority may take to merge the last commits. */
   minorityMergeMs: 5_000,
+  /** If that merge fails, it is not retried for this long, unless the register changes. */
   minorityRetryMs: 30_000,
   /** For this long after a commit, the next one reuses the register instead of reading it. */
   knownMs: 250,

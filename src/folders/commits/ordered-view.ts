@@ -29,7 +29,10 @@ export interface OrderedViewDeps extends RegisterDeps {
 export class OrderedView {
   readonly #deps: OrderedViewDeps
   readonly #folder: OpenFolder
-  /** Maps each state that no member has to the last commit of the same writer that some member has staged. */
+  /**
+   * Lost commits, by the CID of their state. Each maps to the same writer's last commit that could still be recovered,
+   * if any.
+   */
   readonly #lost = new Map<string, Position | undefined>()
   #running: Promise<unknown> = Promise.resolve()
   /** A read of the register that has not begun yet, which further callers can share. */
@@ -50,7 +53,10 @@ export class OrderedView {
     return this.#folder.ids.toSorted()[0]!
   }
 
-  /** The register as it was at some moment during the call; the state includes all its commits. Throws QUORUM_UNAVAILABLE. */
+  /**
+   * Reads the register as of some moment during the call, and merges all its commits into the folder's state. Throws
+   * QUORUM_UNAVAILABLE.
+   */
   sync(signal: AbortSignal): Promise<Read> {
     const { clock, stopped } = this.#deps
     if (!this.#next) {
@@ -78,7 +84,7 @@ export class OrderedView {
   /** Merges the commits of a register, which must be a value that consensus has chosen. */
   async catchUp(register: Register, signal: AbortSignal): Promise<void> {
     if (!this.includes(register)) await this.committing
-    // The latest commit usually includes the others.
+    // Merge the latest commit first, since it usually includes the others.
     for (const position of register.writers.toReversed())
       if (!this.#hasSeen(position)) await this.#merge(register, position, signal)
   }
@@ -105,12 +111,14 @@ export class OrderedView {
     const { state, replication, options } = this.#folder
     const { set } = replication
     if (options.isPaused) this.#folder.requireRunning()
-    // A state that is not staged any more may have been compacted away, and a search for it takes long.
+    // If the commit is no longer staged, try the published heads first. Its own state may have been compacted away, and
+    // searching for it would take long.
     const isStaged = position.staged.length > 0
     if (!isStaged) await this.#folder.mergeHeads(signal)
     if (this.#hasSeen(position)) return
     const holders = this.#deps.holders(this.#folder)
-    // The only machine that staged this commit may have been forgotten.
+    // If a member was forgotten, it may have been the only one that staged this commit. In that case, check that the
+    // commit's blocks still exist before merging it.
     const hasLostMembers = holders.claims().length !== holders.members().length
     const isIntact = isStaged && !set.isSealed && !hasLostMembers
     let probed = isIntact ? undefined : await set.probe([position.state], { signal })
@@ -146,7 +154,7 @@ export class OrderedView {
     }
     if (!last || this.#hasSeen(last)) return last
     const root = await set.stateOf(last.state, manifestsIn(register), { signal })
-    // This commit may build on a lost commit of another writer.
+    // This commit may build on another writer's lost commit. If nodes of its map are missing, try an earlier commit.
     if ((await lackingNodes(this.#deps, this.#folder, root, signal)).length > 0)
       return await this.#mergeEarlier(register, last, signal)
     await state.join(root, { signal })

@@ -42,8 +42,9 @@ export const emptyRegister: Register = { name: undefined, era: 0, writers: [] }
 export const registerPrefix = 'commit/'
 
 export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
-  /** The folder's version vector and the register's era on which the commit was based. */
+  /** The version vector of the state on which the commit is based. */
   base: Vector
+  /** The register's era when the commit was drafted. */
   era: number
   keys: readonly string[]
   manifests: readonly Position['state'][]
@@ -58,7 +59,7 @@ export function mayFollow({ era, writers }: Register, commit: Commit): boolean {
   const isApart = ({ writer, count, recent }: Position): boolean => {
     const seen = commit.base.get(writer) ?? 0
     if (seen >= count) return true
-    // An attempt of the same writer has succeeded after all, and has used the same dots.
+    // An earlier attempt by this writer succeeded after all. It used the same dots, so this commit must be redone.
     if (writer === commit.writer) return false
     const first = recent.findLastIndex(({ from }) => from <= seen)
     return first >= 0 && recent.slice(first).every(({ keys }) => !hashesIn(keys).some((hash) => own.has(hash)))

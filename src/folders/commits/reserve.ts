@@ -8,7 +8,10 @@ export interface SpaceNeed {
   mayUseReserve: boolean
 }
 
-/** A small lock file counts as needing no space, because pins and other folders may have used up the reserve. */
+/**
+ * The space that a batch of changes needs. Small lock files are not counted, so that they can be written even when pins
+ * and other folders have used up the reserve.
+ */
 export function spaceNeedOf(changes: readonly Pick<Change, 'key' | 'content'>[]): SpaceNeed {
   const counted = changes
     .map(({ key, content }) => ({ directory: key.split('/').at(-2), bytes: content?.sizeBytes ?? 0 }))

@@ -42,7 +42,7 @@ export async function nodesSince(
     if (old?.equals(cid)) return
     found.push(cid)
     const { rows = [], parts = [] } = await nodes.node(cid, at)
-    // Garbage collection may have taken nodes of the earlier map.
+    // Garbage collection may have deleted nodes of the earlier map. Everything below such a node then counts as new.
     const oldParts = old && parts.length > 0 ? (await nodes.node(old, at).catch(() => undefined))?.parts : undefined
     for (const [digit, part] of parts.entries())
       if (part) await visit(part.cid, oldParts?.[digit]?.cid, below(at, digit), oldRoot)

@@ -77,11 +77,12 @@ export interface StagingDeps extends RegisterDeps {
 interface Staged {
   id: string
   manifest: CID
-  /** The wall time at which the manifest was staged, and the monotonic time at which this process first saw it. */
+  /** The wall time at which the manifest was staged. */
   atMs: number
+  /** The monotonic time at which this process first saw the manifest. */
   sinceMs: number
   contentBytes: number
-  /** The register has listed it. */
+  /** True once the register has listed the manifest. */
   isCommitted?: boolean
 }
 

@@ -97,9 +97,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * Starts a conversion and returns the ID of the private folder. From then on the conversion continues in the
-   * background; an earlier failure changes nothing.
-   * Throws ROLE_REFUSED, FOLDER_UNKNOWN, FOLDER_PAUSED and DISK_FULL.
+   * Starts a conversion and returns the ID of the private folder. Once this has returned, the conversion continues in
+   * the background. If it throws, the plain folder is unchanged. Throws ROLE_REFUSED, FOLDER_UNKNOWN, FOLDER_PAUSED and
+   * DISK_FULL.
    */
   start(name: string, options: Reporting & { signal: AbortSignal }): Promise<string> {
     const { plain, records, table } = this.#deps
@@ -174,7 +174,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { plain, records, table } = this.#deps
-    // An announcement may have arrived before this worker subscribed, and nothing else reads a closed folder's record.
+    // On the first step, read the records of all open and closed folders. A conversion may have been announced before
+    // this worker subscribed, and nothing else reads a closed folder's record.
     for (const { name } of this.#hasLooked
       ? []
       : [...plain.all().map(({ options }) => options), ...closedRows(table)]) {
@@ -269,11 +270,11 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     const obstacle = await copies.releaseGroups(successor, signal)
     if (obstacle) return obstacle
     const open = target.folders.get(target.name)
-    // Close the folder only once it is proven: without a directory, closing would lose writes that are in no proven
-    // group.
+    // If the user had closed the folder, close it again, but only once its copies are proven. It has no directory, so
+    // closing it earlier would lose the writes that are not in a proven group.
     if (job.wasClosed && open && open.options.path === undefined && !(await successor.unproven()))
       await target.folders.close(target.name)
-    // Mounts may have cached plain blocks of the folder.
+    // Empty the cache of recently read blocks, where mounts may have left plain blocks of the folder.
     this.#deps.store.cache.recent.shrinkTo(0)
     this.#deps.headroom?.collect()
     return 'done'
@@ -286,7 +287,8 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     if (known?.converted.some(({ to }) => to === job.to)) return 'moving'
     if (known?.ids.join() === job.ids.join() && plain.guard.may('makePrivate'))
       return (await announce(this.#deps, successor, { job, known, signal })) ?? 'moving'
-    // The plain folder was removed, merged or converted by somebody else, or this machine is no admin any more.
+    // Abandon the conversion: the plain folder was removed, merged or converted by somebody else, or this machine is no
+    // longer an admin.
     if (target.folders.get(target.name))
       await (plain.guard.may('removeFolder')
         ? target.folders.end(target.name, { signal })
@@ -299,7 +301,9 @@ export class Conversions extends WakeableWorker implements AsyncDisposable {
     return { waitingFor: 'move' }
   }
 
-  /** The private folder has been removed, so the plain one goes to the trash as any removed folder does. */
+  /**
+   * Ends a conversion whose private folder has been removed. The plain folder goes to the trash like any removed one.
+   */
   async #end(job: Job, successor: Successor): Promise<'done'> {
     const { plain, table, clock } = this.#deps
     const open = openPlain(this.#deps, job)

@@ -63,7 +63,7 @@ export async function copyStored(
   }
 }
 
-/** Throws DISK_FULL unless the store has room for so many bytes besides its reserve. */
+/** Reserves space in the store until the result is disposed of. Throws DISK_FULL if that would cut into the reserve. */
 export async function claimRoom({ headroom }: ConversionDeps, bytes: number): Promise<Disposable | undefined> {
   // Remove the ID from `headroom.refused` afterwards, or a refusal would be reported as a folder that lacks space.
   const id = 'conversion'

@@ -21,8 +21,9 @@ const stages = ['preparing', 'moving', 'proving', 'releasing', 'done'] as const
 const id = text('id', limits.folderWriterCharactersMax)
 const job = row('conversion', {
   name: text('name', limits.recordKeyBytesMax),
-  /** The IDs of the plain folder. `to` is the ID of the private one. */
+  /** The IDs of the plain folder. */
   ids: list('list of ids', id, limits.recordSiblingsHeldMax),
+  /** The ID of the private folder. */
   to: id,
   stage: word('stage', stages),
   /** The user had closed the folder here, so the private one is closed again in the end. */

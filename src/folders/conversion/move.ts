@@ -29,7 +29,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
   const { table, store } = deps
   const folder = openPlain(deps, job)
   if (folder) {
-    // The long part comes first, while the plain folder still serves its users.
+    // Copy and merge the state first, while the plain folder still serves its users, since this takes longest.
     await folder.state.storeRoot()
     const isWhole = folder.state.roots.keeps === 'all'
     if (folder.state.cid) await successor.mergePlain(folder.state.cid, { isWhole })
@@ -51,7 +51,7 @@ export async function moveOver(deps: ConversionDeps, job: Job, successor: Succes
   }
   const moving = prefixed(table, movingPrefix(job))
   for (const options of openRows(moving)) {
-    // The user may have opened the private folder in a directory meanwhile.
+    // Skip this if the user has opened the private folder in a directory meanwhile.
     if ((await successor.open()).options.path === undefined) {
       if (options.path !== undefined) await attachDirectory(deps, successor, options)
       else await successor.target.folders.configure(successor.target.name, { only: options.only })

@@ -49,7 +49,7 @@ export class PlainCopies {
     const roots = await this.#roots(successor, signal)
     const obstacle = roots.length > 0 ? await this.#secure(successor, roots, signal) : undefined
     if (obstacle) return obstacle
-    // A machine that did not know of the conversion may have written meanwhile.
+    // Check again before releasing, since a machine that did not know of the conversion may have written meanwhile.
     const secured = new Set(roots.map(String))
     const isSame = (await this.#roots(successor, signal)).every((root) => secured.has(`${root}`))
     if (!isSame || (await this.#awaited(signal)).length > 0) return { waitingFor: 'copies' }
@@ -100,7 +100,10 @@ export class PlainCopies {
     return await readState(session, root, { signal })
   }
 
-  /** The states that the plain groups were made for, and those of acknowledged commits that the private folder lacks. */
+  /**
+   * The plain states that the private folder must include: each state that the plain groups were made for, and the
+   * state of each staged commit that the private folder has not merged.
+   */
   async #roots(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
     const roots = await records.kept(this.#job.ids, { signal })

@@ -82,7 +82,7 @@ export async function announce(
     if (cause === 'failing') throw new FoldersError('FOLDER_PAUSED', `the folder's blocks cannot be encrypted: ${why}`)
     return { waitingFor: 'move' }
   }
-  // If this machine is lost, other readers can find the state only through its head.
+  // Publish the head before announcing. If this machine is then lost, the head is how other readers find the state.
   await open.publishNow(signal)
   deps.plain.guard.requireRight('makePrivate')
   const rights = deps.private.deps

@@ -12,7 +12,8 @@ export function isUntouched(before: FileStat, now: FileStat): boolean {
   return (
     hasSameBytes(before, now) &&
     before.mode === now.mode &&
-    // Evicting a file to the cloud changes its ctime. The file is read again when its content is back.
+    // Ignore a placeholder's ctime, which changes when the file is evicted to the cloud. The file is read again when
+    // its content is back.
     (before.changedMs === now.changedMs || (now.isPlaceholder === true && before.changedMs > 0)) &&
     before.journal === now.journal
   )
@@ -24,7 +25,8 @@ export function isSameStat(before: FileStat | undefined, now: FileStat | undefin
 
 /** True if a write right after this stat could leave the same timestamp, so that the file must be read again. */
 export function isRacy({ kind, mtimeMs, journal }: FileStat, { timeStepMs }: Capabilities, statAtMs: number): boolean {
-  // With a fine-grained clock, the wait before reading exceeds one tick. That does not cover a database's log.
+  // With fine-grained timestamps there is no race, since the scanner waits for more than one tick before it reads a
+  // file. That wait does not cover a database's write-ahead log, so such a database is still checked.
   if (kind !== 'file' || (timeStepMs < diskLimits.quietMs && journal === undefined)) return false
   return Math.abs(statAtMs - mtimeMs) < timeStepMs + diskLimits.quietMs
 }
@@ -52,7 +54,8 @@ export function itemOf(
   if (!content) return { type: 'folder', mode }
   if (now.kind === 'link') return { type: 'link', ...content }
   const old = before?.item.type === 'file' ? before.item : undefined
-  // A SQLite checkpoint changes a database's time without adding content, since its log was already shared.
+  // Keep a database's indexed time if its content is unchanged. A SQLite checkpoint changes the time, but only moves
+  // data from the write-ahead log, which was already shared.
   const isLogged = (before?.stat.journal ?? now.journal) !== undefined
   const isRestored = old?.cid.equals(content.cid) && (isLogged || isStoredAs(old.mtimeMs, now.mtimeMs, volume))
   const mtimeMs = old && (before?.stat.mtimeMs === now.mtimeMs || isRestored) ? old.mtimeMs : now.mtimeMs
@@ -105,8 +108,8 @@ export function ownersMode(item: Exclude<Item, { type: 'link' }>): number {
 }
 
 /**
- * True if `nowMs` may be `beforeMs` rounded to one or two seconds, as archives do. If restored files counted as edited,
- * those deleted elsewhere since would return.
+ * True if `nowMs` may be `beforeMs` rounded to one or two seconds, as archives do. A file restored from an archive must
+ * not count as edited, or it would return even if another machine has deleted it since.
  */
 function isRounded(beforeMs: number, nowMs: number): boolean {
   return nowMs % 1_000 === 0 && Math.abs(beforeMs - nowMs) < 2_000

@@ -129,7 +129,8 @@ export class Disk implements FolderDisk {
         activity: options.activity,
       },
       onChecked: (paths) => {
-        // Most events come from the puller's own writes, and each wake-up makes it go through its queue.
+        // After a check of single paths, wake the puller only if one of them has a postponed write to retry. Most
+        // events come from the puller's own writes, and each wake-up makes it go through its whole queue.
         if (!paths || this.#puller.retryScanned(paths)) this.#wakePuller()
       },
     })
@@ -146,7 +147,7 @@ export class Disk implements FolderDisk {
     })
     const stopChanges = state.onChange(() => {
       this.#wakePuller()
-      // The ignore rules may have changed.
+      // Also wake the scanner, since the ignore rules may have changed.
       this.#scheduleCheck()
     })
     const stopPulses = this.#activity?.onPulse(() => {
@@ -245,7 +246,7 @@ export class Disk implements FolderDisk {
   async prepare(options: Abortable = {}): Promise<void> {
     await this.#exclusions.read(options)
     await this.#baseline.establish(options)
-    // Other machines need new rules before anything else.
+    // Scan changed ignore files first, so that other machines get the new rules before any other change.
     if (this.#exclusions.needsScan && this.#mode !== 'receive')
       await this.#scanner.checkPaths(new Set(ruleFileNames), options)
   }
@@ -373,7 +374,7 @@ export class Disk implements FolderDisk {
     if (!this.#isRecovered) await turns.run(() => rollbackDetector.beforeWriting(top).then(() => damage.suspect(top)))
     await volumes.at('', top)
     if (fingerprint !== this.#fingerprint && this.#fingerprint !== undefined) {
-      // The watcher is still attached to the previous directory.
+      // The root is now a different directory, but the watcher is still attached to the previous one.
       this.#watchQueue.stop()
       this.#scheduler.requestScan()
     }
@@ -389,7 +390,7 @@ export class Disk implements FolderDisk {
   }
 
   async #write(signal: AbortSignal): Promise<StepResult> {
-    // The scanner wakes this worker.
+    // The delay can be long, because the scanner wakes this worker once it may write.
     if (!this.#scheduler.mayWrite) return { next: 'later', delayMs: folderLimits.retryMostMs }
     this.#isWriting = true
     this.#writeError = undefined
@@ -432,12 +433,12 @@ export class Disk implements FolderDisk {
       return await work()
     } catch (error) {
       this.#activity?.note()
-      // Paths may have been taken from the watch queue without being scanned.
+      // Request a full scan, since the failed step may have taken paths from the watch queue without scanning them.
       this.#scheduler.requestScan()
       if (codeOf(error) !== 'FOLDER_PAUSED') throw error
       if (this.#paused === undefined) this.#deps.log.warn(sentenceOf(error))
       this.#paused = sentenceOf(error)
-      // The watcher may be attached to another disk.
+      // Stop the watcher, since another disk may be at this path when the folder resumes.
       this.#watchQueue.stop()
       if (!(await this.#root.require().catch(() => undefined))) {
         this.#isRecovered = false

@@ -34,7 +34,8 @@ export class AsidePlaces {
   /** Sets a file aside and returns its new absolute path. */
   async move(aside: Aside): Promise<string> {
     const { path, file } = aside
-    // On a full disk the hidden directory cannot be created. Deleting must still work there, since it frees space.
+    // On a full disk the hidden directory cannot be created, so rename the file to a hidden name instead. Deleting must
+    // still work there, since it frees space.
     const there = await this.moveFrom(this.#deps.root.at(path), aside).catch((error: unknown) =>
       codeOf(error) === 'DISK_FULL' ? this.#moveBeside(path, file) : Promise.reject(error),
     )
@@ -72,7 +73,10 @@ export class AsidePlaces {
     throw new FilesError('DISK_FAILED', `'${path}' cannot be moved out of the way: it is on a separate disk`)
   }
 
-  /** Moves a file to a hidden name beside the hidden directory. */
+  /**
+   * Sets a file aside without creating the hidden directory, by renaming it to `.potluck-replaced-FILE` where that
+   * directory would be. Returns the new path, or undefined if it is on another file system.
+   */
   async #moveBeside(path: string, file: string): Promise<string | undefined> {
     const { files, root } = this.#deps
     const place = `${this.#hiddenIn(this.#topOf(path))}-${file}`
@@ -87,7 +91,8 @@ export class AsidePlaces {
   async #makeHidden(path: string): Promise<string> {
     const { files } = this.#deps
     const folder = this.#hiddenIn(this.#topOf(path))
-    // The file may come from a private directory. Not every disk supports modes.
+    // Make the directory accessible only to its owner, since the file may come from one that others cannot read. Ignore
+    // errors, as not every disk supports modes.
     if (await files.makeFolder(folder)) await files.setAttributes(folder, { mode: 0o700 }).catch(() => {})
     return folder
   }

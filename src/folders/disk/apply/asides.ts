@@ -85,7 +85,8 @@ export class Asides {
       if (isThere && entry?.tag !== tag) continue
       const now = await files.stat(root.at(path)).catch(() => undefined)
       const changes: IndexChange[] = !isThere ? [{ dropped: aside.file }] : now ? [] : [{ forget: path }]
-      // The reverse case: the index recorded the move and the disk lost it. The old file is not a user's edit.
+      // The index may also have recorded a replacement that the disk lost in the crash, so the old file is back at its
+      // path. Index it and queue the change again, or a scan would take it for a user's edit.
       if (cid && entry?.tag !== tag && now?.kind === 'file' && isUntouched(stat, now)) {
         const item = { type: 'file', cid, sizeBytes: now.sizeBytes, dagBytes: 0, mode: now.mode, mtimeMs } as const
         const wanted = index.wanted(path) ?? { path, item: entry?.item, tag: entry?.tag }
@@ -95,7 +96,10 @@ export class Asides {
     }
   }
 
-  /** True if the set-aside file is really the incoming version, whole or damaged, whose exchange a crash prevented. */
+  /**
+   * True if the file in the set-aside location is really the incoming version, whole or damaged. That happens if a
+   * crash came before it was swapped with the old file.
+   */
   async #isStaged({ path, stat }: Aside, { place, now }: { place: string; now: FileStat }): Promise<boolean> {
     const { index, damage } = this.#deps
     const { item } = index.wanted(path) ?? index.get(path) ?? {}
@@ -148,7 +152,7 @@ export class Asides {
       .map(([file]) => index.aside(file))
       .filter((aside) => aside !== undefined)
     for (const group of groupsOf(due, folderLimits.editsAtOnce)) {
-      // Take the lock, because the placer records a file before it moves it.
+      // Take the lock: the placer records a file before it moves it, and in between the file would seem to be gone.
       const found = await turns.run(() => Promise.all(group.map((aside) => places.find(aside))))
       const open = await files.inUse(found.flatMap((each) => each?.place ?? []))
       const [changes, removed]: [IndexChange[], string[]] = [[], []]
@@ -197,7 +201,8 @@ export class Asides {
         if (this.#mode !== 'both') return false
         await this.#shareLateWrite(aside, place, now, { signal })
       } else if (!mayDelete) {
-        // Only the stat differs, as after the home was moved or restored from a backup.
+        // The content is unchanged and only the stat differs, as after the home directory was moved or restored from a
+        // backup. Record the new stat and keep the file.
         await index.write([{ aside: { ...aside, stat: { ...now, journal: aside.stat.journal } } }])
         return false
       }
@@ -211,8 +216,8 @@ export class Asides {
   }
 
   /**
-   * True if the index still lists the file at its old, vacant path, as happens when the home is full. Only the
-   * set-aside file then shows that no user deleted it.
+   * True if the index still lists the file at its old path although nothing is there, as happens when the home
+   * directory's disk is full. The set-aside file is then the only evidence that the user did not delete it.
    */
   async #isUnrecorded({ path, tag }: Aside): Promise<boolean> {
     const { index, files, root } = this.#deps
@@ -223,11 +228,11 @@ export class Asides {
   /** True if the file was written after it was set aside. Compares hashes, since a write need not show in `stat`. */
   async #hasLateWrite(aside: Aside, place: string, now: FileStat, options: Abortable): Promise<boolean> {
     const { cid, stat } = aside
-    // A write to a hard link survives under its other name.
+    // Ignore a file with hard links, since anything written to it survives under its other names.
     if (now.kind !== 'file' || now.unsent?.includes('hard links')) return false
     if (!cid || stat.journal !== undefined || now.isPlaceholder) return !hasSameBytes(stat, now)
     if (await this.#isIntact(aside, place, options)) return false
-    // A remnant of a power cut contains no new data.
+    // A file that was only damaged by a power cut contains no new data, so it does not count as a late write.
     const mayBeRemnant = this.#doubted.has(aside.file) && now.sizeBytes <= stat.sizeBytes
     return !(mayBeRemnant && (await this.#deps.damage.isRemnant(place, cid, true).catch(() => false)))
   }

@@ -25,7 +25,7 @@ export async function placeAndClone(
   // Clone first: once the file is placed, the user may change it.
   const clone = await writer.clone?.(path)
   const isPlaced = await place()
-  // After a failure the store still has the blocks.
+  // Ignore a failure, since the store then still has the fetched blocks.
   if (clone && isPlaced) await storeAsClone(clone, { store, writer, cid }).catch(() => {})
   return isPlaced
 }

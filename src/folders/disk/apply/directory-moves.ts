@@ -46,7 +46,10 @@ export class DirectoryMoves {
     })
   }
 
-  /** Makes the moves that are safe. Throws if a directory was moved and that was not recorded. */
+  /**
+   * Finds renamed directories among the queued changes, and renames them on disk where that is safe. Does nothing
+   * unless removals were queued since the last call. Throws if a directory was moved but the index was not updated.
+   */
   async follow(parents: Pick<Parents, 'need'>, isUnderWay: (path: string) => boolean): Promise<void> {
     if (!this.#hasNewRemovals) return
     this.#hasNewRemovals = false
@@ -155,12 +158,15 @@ export class DirectoryMoves {
       await files.rename(root.at(move.from), root.at(move.to)).catch(() => {})
       const deleted = entries.filter(({ entry }) => this.#deps.deletions.delayed.has(entry.path))
       await this.finish(entries)
-      // Locally deleted files are now missing at their new paths, which no watcher event reports.
+      // Have locally deleted files scanned at their new paths. They are missing there, but no watcher event says so.
       for (const { newPath } of deleted) this.#deps.onChanged(newPath)
     })
   }
 
-  /** Indexes an intended move if it has happened. Call it under the `turns` lock, also at startup before any scan. */
+  /**
+   * Updates the index for the move recorded in `index.moving` if it happened on disk, and clears that record in either
+   * case. Call it under the `turns` lock: after each move, and at startup before any scan.
+   */
   async finish(read?: readonly MovedEntry[]): Promise<void> {
     const { files, index, root, storage, damage } = this.#deps
     const { from, to } = index.moving ?? {}
@@ -221,7 +227,7 @@ export class DirectoryMoves {
     )
       return false
     const { entry, now, volume, isMount } = source!
-    // Recovery uses the fingerprint to determine whether the move happened.
+    // Require a reliable fingerprint, because `finish` uses it to determine whether the move happened.
     if (!entry || now?.fingerprint !== entry.stat.fingerprint || now.isFingerprintWeak || isMount || volume.remote)
       return false
     const all = entries.map(({ entry }) => entry)
@@ -233,7 +239,7 @@ export class DirectoryMoves {
       if (atTarget?.item && isSameItem(item, atTarget.item)) alike++
     }
     if (all.length > diskLimits.originsKept || 2 * alike < all.length) return false
-    // SQLite would go on making its journals at the old path.
+    // Do not move a directory whose files are in use: SQLite would keep creating its journals at the old path.
     const used = await files.inUse(all.flatMap(({ path, item }) => (item.type === 'file' ? root.at(path) : [])))
     return used.size === 0 && (await this.#keepsRules(all, { from, to }))
   }

@@ -56,7 +56,8 @@ export class Downloader {
       using lease = store.lease('a file of a folder')
       await using writer = store.writer(lease)
       const reader = new LeanReader(this.#deps, writer)
-      // A failed attempt keeps nothing, so the next one begins only when the missing leaf is available.
+      // A failed attempt keeps none of the leaves that it fetched. So before downloading the file again, check that the
+      // leaf at which the last attempt failed is available.
       const lacking = this.#lacking.get(`${item.cid}`)
       if (lacking) await reader.use(lacking, async () => {}, { signal })
       this.#lacking.delete(`${item.cid}`)

@@ -29,7 +29,10 @@ interface LeftoversDeps {
 
 type MakeDirectory = (path: string) => Promise<void>
 
-/** True for an indexed directory without a version. It is a leftover unless the folder has it. */
+/**
+ * True for an indexed directory that has no version tag and is still the same directory on disk. It is a leftover
+ * unless the folder's state has a directory at that path.
+ */
 export function isUnversioned(entry: IndexEntry | undefined, now = entry?.stat): boolean {
   return entry?.item.type === 'folder' && entry.tag === undefined && entry.stat.fingerprint === now?.fingerprint
 }
@@ -41,7 +44,7 @@ export class Leftovers {
   readonly #due = new Set<string>()
   /** For each examined leftover, the ignored paths that could not be moved to the directory's new path. */
   readonly #examined = new Map<string, string[]>()
-  /** The ignored paths that could not follow a replaced directory. */
+  /** Ignored paths that stayed behind when their directory was moved and replaced (replaced-directories.ts). */
   readonly #leftBehind = new Set<string>()
 
   constructor(deps: LeftoversDeps) {
@@ -84,7 +87,8 @@ export class Leftovers {
     for (const path of [...withAncestors(added.map(({ path }) => parentOf(path)))].sort())
       bases.set(path, index.get(path) ? path : bases.get(parentOf(path))!)
     const places = await this.#locate([...new Set([...own, ...bases.values()])].filter(Boolean))
-    // A rule that names a directory may have been updated together with its move.
+    // Test the ignore rules against the path that the entry would have in the moved directory, because a rule that
+    // names the directory may have been updated along with the move.
     const isIgnored = ({ path, now }: Inspected): boolean => {
       const base = bases.get(parentOf(path))!
       const to = places.get(base) ?? base
@@ -115,7 +119,8 @@ export class Leftovers {
       if (isInaccessible(each) || !each.now || !isUnversioned(each.entry, each.now)) continue
       const [{ path }, to] = [each, places.get(each.path)]
       const left = to === undefined ? [] : await this.#follow(path, to, makeDirectory)
-      // `screen` protects these files only until another directory takes the leftover's path.
+      // Record the files that stay behind, so that they remain ignored. `screen` keeps them from being shared only
+      // until another directory takes the leftover's path.
       await this.#deps.exclusions.keepLeftBehind(left)
       this.#examined.set(
         path,
@@ -153,7 +158,7 @@ export class Leftovers {
         else left.push({ path, origin: target, isFolder })
       } else if (exclusions.ignores(path, isFolder)) left.push({ path, origin: target, isFolder })
       else if (isFolder && !isMount && (await files.list(root.at(path)).catch(() => undefined))?.names.length) {
-        // A directory that has only ignored files was never shared.
+        // Descend into this unindexed directory. It may contain only ignored files, and so was never shared.
         for (const inner of await this.#follow(path, target, makeDirectory)) left.push(inner)
         if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
       }
@@ -178,7 +183,8 @@ export class Leftovers {
     const [from, database] = [root.at(path), databaseOf(path)]
     if (!exclusions.selected.has(parentOf(target)) || `${home}${sep}`.startsWith(`${from}${sep}`)) return false
     if (kind === 'file') {
-      // A database must not be separated from its journal, and SQLite would go on making journals at the old path.
+      // Do not move a journal, a database that has one, or a file in use. A database must stay with its journal, and
+      // SQLite would keep creating journals at the old path.
       const journals = await files.statAll([`${from}-wal`, `${from}-journal`])
       if (database !== undefined || journals.some(Boolean) || (await files.inUse([from])).size > 0) return false
     }

@@ -41,7 +41,7 @@ export class Parents {
   readonly #ready = new Map<string, Promise<void>>()
   /** Directories that are being inspected or created. */
   readonly #making = new Map<string, Promise<void>>()
-  /** By directory in `#making`, a deep subdirectory that waits for it. */
+  /** Maps a directory in `#making` to a subdirectory that waits for it, if that subdirectory is deep (`isDeep`). */
   readonly #below = new Map<string, string>()
   /** Waiting directories that `#makeChainIn` has already created together with an ancestor. */
   readonly #madeAhead = new Set<string>()
@@ -60,7 +60,8 @@ export class Parents {
     }
     const pending = this.#ready.get(folder) ?? this.#making.get(folder)
     if (pending) return pending
-    // Otherwise each directory in a new chain would inspect all its missing ancestors.
+    // If the parent is being created, wait for it. Otherwise each directory in a new chain would inspect all its
+    // missing ancestors.
     const above = this.#making.get(parentOf(folder))
     const make = async (): Promise<void> => {
       this.#below.delete(parentOf(folder))
@@ -75,13 +76,17 @@ export class Parents {
     return made
   }
 
-  /** Queues the removal of remotely deleted directories that may have been kept for these files. True if there are any. */
+  /**
+   * A remotely deleted directory stays on disk while it contains files. Now that these files are removed, queues such
+   * parent directories for removal again. Returns true if it found any.
+   */
   async listLeftBehind(removed: readonly { path: string }[]): Promise<boolean> {
     const { index, turns, state } = this.#deps
     const isLeft = (path: string): boolean => isUnversioned(index.get(path)) && !index.wanted(path)
     const gone = removed.filter(({ path }) => !index.get(path))
     const unversioned = [...new Set(gone.map(({ path }) => parentOf(path)))].filter(isLeft)
-    // The folder still has a directory that was made again before its local deletion was scanned.
+    // Keep the directories that the folder's state still has. Such a directory lacks a version tag if it was deleted
+    // here and created again before a scan saw the deletion.
     const places = unversioned.length > 0 ? await state.locateDirectories?.(unversioned) : undefined
     const left = unversioned.filter((path) => places?.get(path) !== path)
     if (left.length === 0) return false
@@ -157,7 +162,8 @@ export class Parents {
   async #respell(folder: string): Promise<void> {
     const { files, root, index, inspector } = this.#deps
     const fold = (name: string): string => foldedName(name.toUpperCase())
-    // Disks differ in the names that they treat as one, so only a single match is known to be in the way.
+    // Require exactly one similar name. Disks differ in which names they treat as equal, so with several it is unclear
+    // which one is in the way.
     const { names } = await inspector.list(parentOf(folder))
     const [name, second] = names.filter((one) => fold(one) === fold(nameOf(folder)))
     const old = name && !second ? index.get(pathIn(parentOf(folder), name)) : undefined

@@ -50,7 +50,7 @@ export class Postponed extends Map<string, Failure> {
   }
 
   fail(path: string, error: unknown): void {
-    // A path that left the queue during its write is never retried, so its failure would never be cleared.
+    // Ignore a path that left the queue during its write. It is never retried, so its failure would never be cleared.
     if (!this.#isWanted(path)) return
     const [code, failures] = [codeOf(error), (this.get(path)?.failures ?? 0) + 1]
     // Retry a file in use more often, because no event reports that it has been closed.

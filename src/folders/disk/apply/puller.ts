@@ -113,7 +113,7 @@ export class Puller implements AsyncDisposable {
       while (await this.#deps.selectionMoves.followFolder())
       const { root, isAll, wanted: all } = listed
       if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
-      // The queue is usually empty, which saves a lookup for each path.
+      // Check once whether the queue is empty. It usually is, and then no lookup is needed for each path.
       const hasWanted = index.hasWanted
       let changes: IndexChange[] = []
       for await (const wanted of isAll ? withRemovals(this.#deps, all, { signal }) : all) {
@@ -143,7 +143,10 @@ export class Puller implements AsyncDisposable {
     })
   }
 
-  /** True if a change replaces a file. Its queue row can be deferred, since setting the old file aside commits it. */
+  /**
+   * True if a change replaces a file's content. Its queue entry need not be made durable at once, because the index
+   * write that precedes setting the old file aside commits it too.
+   */
   #replaces(change: IndexChange): boolean {
     if (!('wanted' in change)) return false
     const [{ item }, old] = [change.wanted, this.#deps.index.get(change.wanted.path)?.item]
@@ -210,7 +213,7 @@ export class Puller implements AsyncDisposable {
       while (this.#running.small >= diskLimits.filesAtOnce || this.#underWay.size >= diskLimits.filesUnderWay)
         await abortable(this.#nextDone.promise, signal)
       const ended = this.#begin(wanted, isLarge)
-      // Nothing can be written into a directory before it has replaced the file of its name.
+      // If this directory replaces a file or link, wait for that, since nothing can be written into it until then.
       if (item.type === 'folder' && (index.get(wanted.path)?.item.type ?? 'folder') !== 'folder')
         await abortable(ended, signal)
     }
@@ -255,7 +258,8 @@ export class Puller implements AsyncDisposable {
 
   /** Retries the postponed writes to paths that have just been scanned. False if there were none. */
   retryScanned(paths: Iterable<string>): boolean {
-    // If the scanner could not read a changed file, a retry would fail and ask for another scan, without end.
+    // Skip files in use, and files that the scanner could not read. Retrying an unreadable file would fail and ask for
+    // another scan, in an endless loop.
     const mayWork = (path: string): boolean =>
       this.#postponed.get(path)?.code !== 'FILE_IN_USE' && !this.#deps.reports.problems.has(path)
     return this.#postponed.retry(Array.from(paths).filter(mayWork))
@@ -342,13 +346,15 @@ export class Puller implements AsyncDisposable {
     const { path, item } = wanted
     if (held.has(path)) await held.admit(wanted).then(() => onChanged(path))
     const entry = index.get(path)
-    // A path without an index entry is nearly always vacant, and the placer checks it anyway.
+    // Skip the `stat` for an unindexed path, except in receive mode. Such a path is nearly always vacant, and the
+    // placer checks it anyway.
     const now = entry || mode === 'receive' ? await files.stat(root.at(path)) : undefined
-    // The placer checks the log of a database.
+    // Assume here that a database's write-ahead log is unchanged. The placer checks it later.
     const step = item && stepTo(wanted, entry, now && { ...now, journal: entry?.stat.journal })
     const needsBytes = step === 'put' || step === 'replace'
     if (item?.type === 'file' && needsBytes && (await this.#move(wanted, { mode: ownersMode(item) }, onWritten))) return
-    // A receive-only disk shares no local change. The file is renamed, unless it already has the wanted content.
+    // In receive mode, no scan will share a locally changed file. Unless it already has the wanted content, download
+    // the wanted version anyway; the placer renames the local file out of the way.
     const isInTheWay = step === 'scan' && mode === 'receive' && !(await this.#isThere(wanted, now))
     if (item && (needsBytes || isInTheWay)) {
       await this.#parents.need(parentOf(path))
@@ -371,7 +377,10 @@ export class Puller implements AsyncDisposable {
     return true
   }
 
-  /** A rename arrives as a deletion and a new file. True if the deleted file has been moved to the new path. */
+  /**
+   * Tries to move a set-aside file to the wanted path instead of downloading it, and returns true on success. This
+   * applies remote renames, which arrive as a deletion and a new file.
+   */
   #move(wanted: Wanted, attributes: { mode: number }, onWritten: () => void): Promise<boolean> {
     const { setAside, files, placer } = this.#deps
     return setAside.reuse(wanted, async (path, aside) => {

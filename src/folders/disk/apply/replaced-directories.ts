@@ -53,7 +53,7 @@ export class ReplacedDirectories {
     this.#hasReadQueue = true
     if (this.#due.size === 0) return
     const places = await this.#locate([...this.#due])
-    // A rule that names a directory may have been updated together with its move.
+    // Reload the ignore rules, since one that names a directory may have been updated along with its move.
     if (places.size > 0) await exclusions.read(options)
     const inspected = await inspector.at([...places.keys()])
     this.#due.clear()
@@ -66,14 +66,15 @@ export class ReplacedDirectories {
       versions.push(wanted)
     }
     if (plan.moves.size === 0) return
-    // Protect every file first, since a crash may leave any of them behind.
+    // First record every file as left behind, so that it remains ignored if a crash prevents its move.
     const planned = Array.from(plan.moves, ([path, { target, now }]) => ({
       path,
       origin: target,
       isFolder: now.kind === 'folder',
     }))
     await exclusions.keepLeftBehind(planned)
-    // Record the new versions before moving. A second attempt, as after a crash, would move the files of a swap back.
+    // Record the directories' new versions before moving, so that the moves are never tried twice, even after a crash.
+    // If two directories were swapped, a second attempt would move their files back.
     const recorded = await Promise.allSettled(versions.map((wanted) => placer.place(wanted)))
     if (recorded.every(({ status }) => status === 'fulfilled')) await this.#carryOut(plan)
     this.#deps.leftovers.noteLeftBehind(plan.moves.keys())
@@ -127,7 +128,7 @@ export class ReplacedDirectories {
     for (const path of directories) if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)
   }
 
-  /** Returns the paths whose entries it has moved: two if they have changed places. */
+  /** Moves one ignored entry. Returns the old paths of what was moved: none, one, or two if entries were swapped. */
   async #move(path: string, moves: Plan['moves']): Promise<string[]> {
     const { files, root, exclusions, leftovers, parents } = this.#deps
     const move = moves.get(path)

@@ -57,9 +57,9 @@ export class Steps {
         return entry && !item ? [{ forget: path }, done] : [done]
       case 'scan':
         if (this.#deps.mode !== 'receive') throw changedHere(path)
-        // The stat may differ although the content is the same.
+        // Wait for a scan to confirm the local change, since the stat may differ although the content is the same.
         if (entry?.tag !== undefined && !this.#deps.localChanges.confirms(one)) throw changedHere(path)
-        // A locally changed file is kept, and only leaves the index.
+        // If a locally changed file was deleted remotely, keep it on disk and only remove its index entry.
         if (!item) return [{ forget: path }, done]
         if (now) await this.#putBeside(path, [path, ...one.journals.paths])
         break
@@ -89,7 +89,7 @@ export class Steps {
           )
         break
       case 'put':
-        // SQLite would apply the journals of a deleted database to the new one.
+        // Rename the journals of a deleted database out of the way, or SQLite would apply them to the new one.
         if (one.journals.paths.length > 0) await this.#putBeside(path, one.journals.paths)
     }
     try {
@@ -215,7 +215,8 @@ export class Steps {
     const { files, places } = this.#deps
     const { path, wanted, temporary, journals, volume } = one
     const item = wanted.item!
-    // SQLite would apply the old journals to the new database, so it has to be absent while they are removed.
+    // Never exchange a database that has journals. SQLite would apply them to the new database, so the path must stay
+    // vacant until they are removed.
     if (item.type === 'folder' || journals.paths.length > 0 || volume.remote || !volume.stableInodes) return false
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
@@ -227,7 +228,8 @@ export class Steps {
       one.isMoved = temporary !== undefined
       return true
     } finally {
-      // Undo the preparation. If a program has written to the new file, it stays aside and becomes a conflict copy.
+      // If the exchange did not happen, take the new file back out of the set-aside location. If a program has written
+      // to it meanwhile, leave it there, and it becomes a conflict copy.
       const now = one.asidePlace === undefined ? await files.stat(staged ?? source) : undefined
       if (now && fresh && hasSameBytes(fresh, now)) {
         if (staged !== undefined) await files.rename(staged, source).then(() => places.vacated(staged))
@@ -293,7 +295,8 @@ export class Steps {
       for (const each of journals.paths) await files.remove(root.at(each))
       return to
     }
-    // If the path is occupied again, the file stays aside and later becomes a conflict copy.
+    // The file has changed since its inspection, so move it back. If its path is occupied again, it stays aside and
+    // later becomes a conflict copy.
     await files.move(to, place)
     throw changedHere(aside.path)
   }

@@ -27,7 +27,10 @@ export interface EvictedCount {
   isPartial: boolean
 }
 
-/** Time limits. The count of placeholders on macOS or Windows decides whether to share; other counts only inform. */
+/**
+ * Time limits for the search. It may run longest on macOS and Windows, where the number of placeholders decides whether
+ * the directory is shared. Elsewhere the counts are only shown to the user.
+ */
 const searchMs = { deciding: 60_000, advisory: 3_000, stubsOnly: 200 }
 
 export async function countEvicted(clock: Clock, top: string, { signal }: Abortable): Promise<EvictedCount> {

@@ -157,7 +157,8 @@ export class Inspector {
       for (const [position, at] of some.entries()) {
         const [stub, { path }] = [stubs[position], found[at]!]
         if (stub instanceof Error || stub?.kind !== 'file') continue
-        // Potluck 0.4 shared stubs as files. Only on a Mac can a received stub also be iCloud's own.
+        // Except on a Mac, ignore a stub that was received from another machine: potluck 0.4 shared stubs as ordinary
+        // files. On a Mac, such a stub could also be iCloud's own.
         if (platform.name !== 'darwin' && index.get(stubOf(path))?.receivedAtMs !== undefined) continue
         found[at] = { path, why: `'${path}' is only in iCloud, and is updated once you download it`, isEvicted: true }
       }
@@ -181,7 +182,8 @@ export class Inspector {
     const listed = await files.list(root.at(folder))
     if (!spellings.foldsIn(folder)) return listed
     const all = new Set(listed.names)
-    // The disk's Unicode tables may be older than ours, and let it have both forms of some names.
+    // Keep a name as listed if its other form is listed too. A disk whose Unicode tables are older than ours can have
+    // both forms of some names.
     const names = listed.names.map((name) => {
       const spelling = spellings.listed(folder, name)
       return all.has(spelling) ? name : spelling
@@ -195,7 +197,8 @@ export class Inspector {
     const placesOf = ({ path, journals }: Inspected): string[] => [path, ...journals.paths].map((each) => root.at(each))
     const present = inspected.filter(({ now }) => now?.kind === 'file')
     const open = await files.inUse(present.flatMap(placesOf))
-    // Where open files cannot be detected, a log with commits is the only sign of use.
+    // On remote and unknown file systems, open files cannot be detected. There, a database counts as in use if its
+    // write-ahead log has commits.
     const isUsed = (each: Inspected): boolean =>
       each.journals.isHot ||
       (each.journals.wal !== undefined && (each.volume.remote || each.volume.type === 'unknown')) ||

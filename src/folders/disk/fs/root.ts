@@ -105,9 +105,9 @@ export class Root {
   }
 
   /**
-   * True if an indexed file is present, or nothing is missing. Directories are weak evidence, since many disks have the
-   * same directory names. With `looksSame`, missing directories count only if files were indexed too; otherwise
-   * removing the last empty directories would pause the folder forever.
+   * True if at least one indexed file below `top` is on disk, or no indexed entry is missing. Finding a directory is
+   * not enough, since many disks have the same directory names. With `looksSame` (same fingerprint and device), it is
+   * also true if only directories were indexed; otherwise removing the last empty ones would pause the folder forever.
    */
   async #hasIndexed(top: string, { byName, looksSame }: { byName: boolean; looksSame: boolean }): Promise<boolean> {
     const folders = [top]
@@ -150,7 +150,7 @@ export class Root {
         for (const { path, stat } of namesake ? [namesake] : entries) {
           if (stat.kind === 'folder' && now.kind === 'folder' && pairs.length < examinedMax)
             pairs.push({ folder: path, place: join(place, name) })
-          // Times must be equal: among many raw photos of one size, some are a time zone apart by chance.
+          // Unlike `isAlike`, allow no time zone shift. Among many raw photos of one size, some would match by chance.
           else if (now.sizeBytes > 0 && now.sizeBytes === stat.sizeBytes && now.mtimeMs === stat.mtimeMs) return true
         }
       }

@@ -20,7 +20,7 @@ export const stagingName = `.potluck-replaced-${'0'.repeat(24)}`
 export class TreeCopy {
   readonly #from: string
   readonly #staging: string
-  /** By source path, its size and times before it was copied. */
+  /** The size and times that each source path had just before it was copied. */
   readonly #copied = new Map<string, string>()
   readonly #onCopied: (bytes: number) => void
 
@@ -30,7 +30,7 @@ export class TreeCopy {
     this.#onCopied = onCopied
   }
 
-  /** Makes the first copy. It discards that of an interrupted attempt, whose files may be incomplete. */
+  /** Makes the first copy. Any copy left by an interrupted attempt is discarded, since its files may be incomplete. */
   async begin(options: Abortable): Promise<void> {
     await this.discard()
     await makeFolders(this.#staging)
@@ -38,7 +38,9 @@ export class TreeCopy {
     await this.#update(this.#from, this.#staging, options)
   }
 
-  /** Copies what has changed until nothing has. Throws FILE_IN_USE if programs go on writing. */
+  /**
+   * Copies changes repeatedly until a pass finds none. Throws FILE_IN_USE if files keep changing or are still in use.
+   */
   async complete(options: Abortable): Promise<void> {
     let changed: string | undefined
     for (let pass = 0; pass < diskLimits.copyPassesMax; pass++) {

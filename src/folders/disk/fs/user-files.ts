@@ -81,7 +81,7 @@ export interface FileStat {
   inode?: FileId | undefined
   /** The birth time of a file, if available. Index entries written by older versions have none, or an upper bound. */
   bornMs?: number | undefined
-  /** Of a database: identifies the state of its write-ahead log. */
+  /** For a database, identifies the state of its write-ahead log. */
   journal?: string | undefined
   /** Set for a directory without a birth time, whose fingerprint is neither unique nor stable. Not stored. */
   isFingerprintWeak?: boolean
@@ -213,7 +213,7 @@ function unsentOf({ mode, nlink }: Described): Loss[] {
 function directoryFingerprint(stats: Described): string {
   const [{ birthtimeMs, dev }, ino] = [stats, Number(stats.ino)]
   if (hasBirthTime(stats)) return `${ino} ${birthtimeMs}`
-  // The root of every memory card has inode 1.
+  // The root of every memory card has inode 1, so that inode identifies nothing and gives an empty fingerprint.
   return ino === 1 ? '' : `${ino} on ${dev}`
 }
 
@@ -277,7 +277,7 @@ export function userFiles({ random, begun }: UserFilesDeps): UserFiles {
     move: moveNew,
     async moveAll(moves) {
       const moved = (await moveAll(moves)).map((found) => found && statOrError(found))
-      // The batch uses hard links, which this disk may not support.
+      // Retry failed moves one by one, because the batch uses hard links, which this disk may not support.
       for (const [at, { from, to }] of moves.entries())
         if (moved[at] instanceof Error)
           moved[at] = await this.move(from, to)

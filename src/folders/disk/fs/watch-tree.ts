@@ -65,7 +65,10 @@ class WatchedTree implements Watcher {
     void this.#start().then(() => this.#recover())
   }
 
-  /** Watches the whole tree again: a directory whose event was lost has no watcher. */
+  /**
+   * After the event queue has overflowed, sets up all watchers again. A new directory whose creation event was lost
+   * would otherwise have no watcher.
+   */
   async #recover(): Promise<void> {
     while (this.#hasOverflowed && !this.isStarting && !this.#previous && !this.#top.isClosed) {
       this.#hasOverflowed = false
@@ -95,7 +98,7 @@ class WatchedTree implements Watcher {
         try {
           const added = this.#watch(place)
           watched.below.set(entry.name, added)
-          // Watching has just loaded the inode, so this does not wait for the disk.
+          // A synchronous call is acceptable here: adding the watcher has just cached the inode.
           const stats = device === undefined ? undefined : lstatSync(join(this.#root, place))
           if (stats?.nlink !== 2 || stats.dev !== device) unlisted.push([added, place])
         } catch (error) {

@@ -133,13 +133,15 @@ export class Baseline {
     const { path, isMount, isJournal } = inspected
     const now = inspected.now!
     const last = walk.closed.get(path)
-    // A write that the shared state has never seen is missing there without having been deleted.
+    // Use the entry from before the folder was closed only if the shared state has seen its write. Otherwise the file's
+    // absence from that state would be mistaken for a deletion.
     const closed = last?.tag !== undefined && last.stat.kind === now.kind && walk.shared.hasSeen(last.tag) && last
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
     if (hold) return [{ hold }, ...(closed ? [{ entry: closed }] : [])]
     if (closed && walk.isSameRoot && !closed.isMount && !isMount)
       return [walk.relocation && isUntouched(closed.stat, now) ? { entry: closed } : this.#toBeRead(closed, now)]
-    // On some disks, a power cut changes the fingerprints of directories.
+    // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power
+    // cut changes the fingerprints of directories.
     if (closed && (await this.#deps.damage.isRemnantOf(closed, now))) return [this.#toBeRead(closed)]
     if (isJournal || now.kind === 'other') return []
     const versions = closed ? [...retained, { item: closed.item, tag: closed.tag!, isCurrent: false }] : retained
@@ -153,11 +155,13 @@ export class Baseline {
     if (fate.is === 'different') return await this.#displace(found, 'different')
     const { item, tag } = fate.version
     const entry = this.#toBeRead({ path, tag, item, stat: now, isMount })
-    // A conflict copy may be stored in the row of its original, where the scan would not find it.
+    // A file that equals the current version is left to the scan. The exception is a conflict copy that the map stores
+    // in its original's row: the scan would not find that version, so index it here.
     if (fate.is === 'current') return parseTag(tag).row === nameOf(path) ? [] : [entry]
     if (fate.is === 'deleted')
       return isAllHeld && !this.#wasMovedHere(fate.version, walk) ? this.#hold(found, 'deleted') : []
-    // The file has only moved with its folder. It may be replaced, since the history still has its content.
+    // If the folder was moved here and the file is unchanged since its last sync, index it as that old version. The
+    // puller may then replace it, since the history still has its content.
     const isLastSynchronized = closed && closed.item.type !== 'folder' && closed.item.cid.equals(cid)
     if (walk.relocation && isLastSynchronized && retained.includes(fate.version)) return [entry]
     return await this.#displace(found, 'outdated')
@@ -183,7 +187,10 @@ export class Baseline {
     return [{ hold }, { entry: { path, tag, item, stat: { ...unmatchedStat, kind: item.type }, isMount } }]
   }
 
-  /** Frees a path for the folder's version, or holds the file where it cannot be renamed safely. */
+  /**
+   * Renames a local file to a conflict copy, to free its path for the folder's version. Holds it instead if it cannot
+   * be renamed safely. Does nothing in a receive-only folder, or for an ignore file.
+   */
   async #displace(found: Found, reason: 'outdated' | 'different'): Promise<IndexChange[]> {
     const { files, root, index, inspector, exclusions, clock } = this.#deps
     const { path, now, cid } = found
@@ -195,7 +202,8 @@ export class Baseline {
     const isMovable = this.#options.mode === 'both' && now.kind !== 'folder' && found.journals.paths.length === 0
     if (!isMovable || !exclusions.tracked.has(copy) || (await inspector.inUse([found])).size > 0)
       return this.#hold(found, reason)
-    // An outdated copy is held, since the folder has its content. In `.git` it is shared, so that git's repair sees it.
+    // The conflict copy of an outdated file is held instead of shared, since the folder's history has its content.
+    // Inside `.git` it is shared anyway, so that the repair of git repositories sees it.
     const isShared = reason === 'different' || path.split('/').includes('.git')
     if (!isShared) await index.write([{ hold: { path: copy, reason, stat: now, cid } }])
     if (!(await files.move(root.at(path), root.at(copy)).catch(() => false)))
@@ -206,7 +214,8 @@ export class Baseline {
   }
 
   /**
-   * Holds all contents of a directory. Sharing any of them would displace the folder's file of the directory's name.
+   * Holds everything in a local directory at whose path the folder has a file. Sharing anything inside the directory
+   * would displace that file.
    */
   async #holdBelow(directory: string): Promise<void> {
     const { inspector, exclusions, index } = this.#deps
@@ -225,7 +234,10 @@ export class Baseline {
     if (holds.length > 0) await index.write(holds)
   }
 
-  /** Makes the scan read a file, because its blocks may be in no store. A receive-only disk stores nothing it finds. */
+  /**
+   * Indexes an entry so that the next scan reads the file, because its blocks may be in no store. Directories are
+   * indexed unchanged, and so is everything in a receive-only folder, whose scans store no blocks.
+   */
   #toBeRead(entry: IndexEntry, now?: FileStat): IndexChange {
     if (this.#options.mode === 'receive' || entry.stat.kind === 'folder') return { entry }
     return { entry: { ...entry, stat: toBeRead(entry.stat, now) } }

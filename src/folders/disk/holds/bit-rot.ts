@@ -96,10 +96,12 @@ function isSuspect(
   if (before.tag === undefined || before.item.type !== 'file' || item?.type !== 'file' || !now) return false
   if (isSameContent(before.item, item) || !hasSameBytes(stat, now) || !hasUsableCtime(volume)) return false
   if (!isSameObject(stat, now)) return false
-  // Without a birth time it may be a new file with a reused inode, which must not be shared with the old one's content.
+  // Without a birth time, a file that seems renamed may be a new one with a reused inode. Do not treat it as suspect,
+  // or it would be shared with the old file's content.
   if (isRenamed && now.bornMs === undefined && stat.changedMs !== unverifiedMs) return false
   if (before.mayChangeUnseen || stat.changedMs === 0 || (stat.journal ?? now.journal) !== undefined) return false
-  // A rename or `chmod` accounts for a new ctime. Otherwise it shows an edit by a program that restores the modification time.
+  // The change is suspect if the ctime is unverified or unchanged, or if a rename or `chmod` explains the new one. Any
+  // other new ctime indicates an edit by a program that restores the modification time.
   return stat.changedMs === unverifiedMs || stat.changedMs === now.changedMs || stat.mode !== now.mode || isRenamed
 }
 

@@ -70,8 +70,9 @@ export class CrashDamage {
   }
 
   /**
-   * Queues recently received files that were lost, and marks the others to be read again, unless their disk has stayed
-   * mounted since a clean stop. Call it at startup or when the disk returns, before a write changes directory times.
+   * Checks the recently received files. Those that were lost are queued again. The others are marked to be read again,
+   * which is skipped if their disk has stayed mounted since a clean stop. Call it at startup or when the disk returns,
+   * before a write changes directory times.
    */
   async suspect({ device }: FileStat): Promise<void> {
     const { index, files, root } = this.#deps
@@ -154,14 +155,17 @@ export class CrashDamage {
   async #isDamage({ path, now, volume }: Inspected, entry: IndexEntry, found: Item | undefined): Promise<boolean> {
     const { item, stat, receivedAtMs = 0 } = entry
     const isInDoubt = this.#isInDoubt(entry)
-    // An edit gives a file a later time, but a coarse clock shows that only after a tick.
+    // True if a time is at least one tick of the disk's clock before the file was received. Only then is an edit sure
+    // to have changed it.
     const isOlder = (timeMs: number): boolean => timeMs + volume.timeStepMs - 1 <= receivedAtMs
     if (!now || item.type !== 'file' || found?.type !== 'file' || found.cid.equals(item.cid)) return false
-    // A file system check may update the time of a file that it truncates.
+    // After a crash, a recently received file that is now empty counts as damaged whatever its time, because a file
+    // system check may update the time of a file that it truncates.
     if (isInDoubt && found.sizeBytes === 0 && this.#hasCrashed) return true
     const keptTime = now.mtimeMs === stat.mtimeMs && (isInDoubt || isOlder(now.mtimeMs))
     if (found.sizeBytes > item.sizeBytes || !(keptTime || (isInDoubt && now.mtimeMs <= receivedAtMs))) return false
-    // Without a crash, a few zeroed sectors are more likely a write through a memory map.
+    // A partly zeroed file of full length counts as damaged only if it is in doubt (`#isInDoubt`). Otherwise, a few
+    // zeroed sectors are more likely a write through a memory map.
     return (
       found.sizeBytes === 0 || (await this.#isRemnantAt(path, now, item, isInDoubt || found.sizeBytes < item.sizeBytes))
     )
@@ -186,7 +190,8 @@ export class CrashDamage {
     if (index.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
     const stat = await files.stat(root.at(folder)).catch(() => undefined)
     if (stat?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
-    // FAT has coarse times, none for its top directory, and drivers that leave those of directories alone.
+    // Do not trust a directory's time if the disk looks like FAT (no birth time, and a multiple of 10 ms). There it is
+    // coarse, missing for the root, and not updated by some drivers.
     return stat.mtimeMs <= receivedAtMs && !(stat.isFingerprintWeak && stat.mtimeMs % 10 === 0)
   }
 

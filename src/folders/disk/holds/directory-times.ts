@@ -23,7 +23,7 @@ export interface DirectoryStat {
   volume: Capabilities | undefined
 }
 
-/** FAT, FUSE and network disks do not keep the times of directories reliably. */
+/** False on FAT, FUSE and network disks, which do not keep the times of directories reliably. */
 export function hasReliableTimes(directory: FileStat, volume: Capabilities | undefined): boolean {
   return volume !== undefined && !volume.remote && volume.timeStepMs <= 1 && !directory.isFingerprintWeak
 }

@@ -62,7 +62,8 @@ export class HeldFiles {
       // `changedMs: 0` makes the next scan read the file again, because its blocks may be in no store.
       if (item && item.type !== 'folder')
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, changedMs: 0 }, isMount: false } })
-      // A directory that the folder has only through its contents keeps its local mode, which is then shared.
+      // A tag that starts with `@` means that the folder has no entry for this directory, only contents below it. Index
+      // it with the folder's mode, so that the next scan shares a different local mode as a change.
       else if (item && tag?.startsWith('@'))
         changes.push({ entry: { path, tag, item, stat: { ...hold.stat!, mode: item.mode }, isMount: false } })
       await index.write(changes)
@@ -117,7 +118,7 @@ export function isStillHeld(hold: Hold, now: FileStat | undefined, item: Item | 
   return stat.kind === now.kind && stat.sizeBytes === now.sizeBytes && stat.mtimeMs === now.mtimeMs
 }
 
-/** The paths that are one of `chosen` or below one; all of them without a choice. Pure. */
+/** Returns the paths that are in `chosen` or below one that is. Returns all paths if `chosen` is undefined. Pure. */
 export function pathsWithin(paths: Iterable<string>, chosen: readonly string[] | undefined): string[] {
   const tops = new Set(chosen?.map((path) => path.normalize()))
   const isChosen = (path: string): boolean => {
