@@ -32,7 +32,7 @@ export async function targetsHaveRoom(
   const hasRoom = async (peer: (typeof first)[number]) => {
     if (!presence.seesPeer(peer)) return false
     const leftBytes = () => members.get(peer)!.capacity - (peers.usedBytes(peer) ?? Number.POSITIVE_INFINITY)
-    // The member's last report may be old, so ask again if it was nearly full.
+    // Trust the member's last report only if it left plenty of space. Otherwise ask again, since it may be old.
     if (leftBytes() >= plenty * pin.sizeBytes) return true
     const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
     await withDeadline(clock, pinTimes.noRoomAnswerMs, 'asking for free space', ask, { signal }).catch(
@@ -64,7 +64,7 @@ export async function pollInitialStatus(
   const untilMs = clock.monotonicMs() + pinTimes.noRoomAnswerMs
   for (;;) {
     const status = await readStatus()
-    // A member that reported no room may yet find that it already stores most of the blocks.
+    // Keep polling despite an obstacle: a member that reported no room may yet find that it stores most of the blocks.
     const isOver = !status || status.state === 'held' || status.why === undefined
     if (isOver || clock.monotonicMs() >= untilMs) return status
     await sleep(clock, pinTimes.noRoomAnswerMs / 10, signal)

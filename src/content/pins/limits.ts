@@ -22,9 +22,12 @@ export const pinLimits = {
    * Bytes of pin records in one message: half of `limits.callBytesMax`, leaving room for one more of the largest size.
    */
   bytesPerMessage: 1 * MiB,
-  /** Blocks in one audit request. A round also audits at least this many locally stored pins, if so many are due. */
+  /** Blocks in one audit request. Also the minimum number of locally stored pins per audit round, if enough are due. */
   audited: 16,
-  /** Consecutive failed audits before a holder is replaced, and unanswered ones before silence counts as failure. */
+  /**
+   * Consecutive failed audits before a holder is replaced. Also the number of unanswered audits after which silence
+   * counts as a failure.
+   */
   auditsFailedMax: 3,
   /** Under-replicated pins that a coordinator examines to find the main reasons (up to `reasonsListed`). */
   sampledForReasons: 2_000,
@@ -39,8 +42,9 @@ export const pinLimits = {
   holdRefusalsMax: 10_000,
   /** Failures in a row after which a holder's backoff grows no more. */
   holdFailuresCounted: 6,
-  /** Members whose clocks are read to confirm that time has passed, and whose last readings are kept. */
+  /** Members whose clocks are read to confirm that time has passed. */
   clocksAsked: 4,
+  /** Members whose last clock readings are kept. */
   clocksRemembered: 16,
   /** Clock jumps that are recorded separately. Further jumps are merged, which delays expiry by up to a fifth. */
   clockJumpsRemembered: 64,

@@ -45,7 +45,7 @@ export class LossCheck implements AsyncDisposable {
     const { holdings, clock, log } = this.#deps
     const { signal } = this.#stop
     const breaks = new Breaks(clock)
-    // Blocks that are lost together are checked together.
+    // Yield once, so that all losses that are reported in the same tick cause a single check.
     await Promise.resolve()
     try {
       while (this.#hasNewLoss) {
@@ -64,7 +64,10 @@ export class LossCheck implements AsyncDisposable {
     this.#running = undefined
   }
 
-  /** For a group, checks the last verified revision, on which even a fetch of a newer revision relies. */
+  /**
+   * False if a copy that was complete lacks a block. For a group, this checks the last verified revision, because a
+   * fetch of a newer revision assumes that those blocks are still here.
+   */
   async #isIntact({ pin, cid, isHeld, verified }: Replica, signal: AbortSignal): Promise<boolean> {
     const { store } = this.#deps
     if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))

@@ -87,7 +87,7 @@ const series: Shape<Series> = row('series', {
 })
 
 const label = row('label', {
-  /** The display name: that of the file or directory from which the pin was made. */
+  /** The display name, taken from the file or directory from which the pin was made. */
   name: maybe(labelName),
   by: peer,
   /** Wall time when it was pinned. */
@@ -289,7 +289,8 @@ export function withRequest(
   series: Series | undefined = pin?.series,
 ): Pin {
   const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, pinRequests: [], ended: [], holders: [] }), series }
-  // Adding the same content every night must leave one request, not one per night.
+  // Drop the requests with the same tag that the new one covers. Otherwise adding the same content every night would
+  // leave one request per night.
   const others = before.pinRequests.filter((other) => tagOf(other) !== tagOf(pinRequest) || !covers(pinRequest, other))
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
@@ -351,7 +352,7 @@ function effectiveRequests(pin: Pick<Pin, 'pinRequests'>): readonly PinRequest[]
   return isTrash(pin) ? pin.pinRequests : pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
 }
 
-/** The wanted number of copies: that of a group's placement, or else the highest that any request asks for. */
+/** The wanted number of copies: the number in a group's placement, or else the highest that any request asks for. */
 export function copiesOf(pin: Pick<Pin, 'pinRequests' | 'group'>): number {
   return pin.group?.placement.copies || effectiveRequests(pin).reduce((most, { copies }) => Math.max(most, copies), 0)
 }

@@ -136,7 +136,7 @@ export class Pins implements AsyncDisposable {
     return parts.history.mayRelease ? restoreAsAdmin(parts, cid, options) : restore(parts, cid, options)
   }
 
-  /** Copies on this machine that had no record after a long absence. */
+  /** The copies on this machine whose records were gone when it returned from a long absence. */
   orphansHere(): Orphan[] {
     return this.#parts.reconciler.orphans.list()
   }
@@ -176,10 +176,11 @@ export class Pins implements AsyncDisposable {
     const { holdings, local } = this.#parts
     const key = pinKey(cid)
     const kept = holdings.ownPin(key)
-    // Groups that were written here keep their blocks too.
+    // Groups that were written here for large pins also keep blocks, so release those that their holders have proven.
     await local.releaseProven(local.keys(groupPrefix + pinSetPrefix), { signal })
     if (!kept) return true
-    // A local replica keeps the same root, so no proof is needed, unless it was never complete and may be abandoned.
+    // No proof is needed if a local replica keeps the same root. A replica that was never complete does not count,
+    // because the holder may still give it up.
     const reason = holdings.get(key)?.wasHeld ? superseded : await reasonToDrop(this.#parts, key, { signal })
     if (!reason) return false
     // The content was pinned again meanwhile, and the new request needs the copy.
@@ -202,12 +203,13 @@ export class Pins implements AsyncDisposable {
     const { records, pinSets, holdings } = this.#parts
     const key = pinKey(cid)
     const told = (await askCoordinators(this.#parts, [key], { signal })).get(key)
-    // A new request from this peer may have reached a quorum, but not the coordinator yet.
+    // Ignore a report that the pin is not wanted if it lacks a request from this peer. A new request may have reached a
+    // quorum, but not the coordinator yet.
     const reported = told && decodePinOf(key, told.pin)
     const isUnheard = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
     const report = reported && !isWanted(reported) && isUnheard ? undefined : told
     const record = report ? undefined : await records.get(key, { signal })
-    // All owners of the record may be among the machines that were lost.
+    // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
     const pin = report ? reported : record?.siblings.length ? pinOf(record) : pinSets.fromGroups(cid)
     return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
   }
@@ -218,7 +220,8 @@ export class Pins implements AsyncDisposable {
     signal: AbortSignal | undefined,
   ): Promise<Inspected> {
     const { coordinator, upgrades } = this.#parts
-    // A coordinator that runs an older potluck does not know that an upgrade would help.
+    // If no member has room for the whole pin and some still need an upgrade, replace the reported reason. A
+    // coordinator that runs an older potluck does not know that an upgrade would help.
     const isTooLarge =
       report?.why !== undefined && pin.sizeBytes > coordinator.largestRoom && upgrades.pending().length > 0
     const told = isTooLarge ? { ...report, ...tooLarge(pin, coordinator) } : report

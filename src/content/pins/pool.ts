@@ -151,7 +151,7 @@ export class Pool {
     for (const key of local.keys(prefixOfSet(set))) await local.drop(key, reason)
   }
 
-  /** The label of the last block of an encrypted manifest that is here. */
+  /** The label of the last live block in an encrypted manifest. Undefined if the manifest cannot be read locally. */
   async lastLabel(manifest: CID, options: Abortable): Promise<Uint8Array | undefined> {
     const contents = await readManifest(this.#deps.readable, manifest, options).catch(() => undefined)
     return contents?.live.at(-1)?.label
@@ -197,7 +197,7 @@ export class Pool {
     { staged = [], ...options }: Abortable & { staged?: readonly CID[] | undefined },
   ): Promise<number> {
     const { groups, named, readable, fetcher, random } = this.#deps
-    // A record may name a newer manifest than any survivor has, so those that are held here count too.
+    // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
     const recorded = Array.from((await groups.list(id, options)).values(), ({ cid }) => cid)
     const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
     const sent = new BlockIndex(random)
@@ -228,7 +228,8 @@ export class Pool {
           await take(block.bytes, some[at] === last)
         }
       }
-      // Holders need not keep retired blocks.
+      // Count only live blocks as absent, since holders need not keep retired ones. An unreadable manifest counts as
+      // one.
       absentCount += contents ? contents.live.filter(({ cid }) => absent.has(cid)).length : 1
     }
     await this.readLocked(id, take, options, sent)
@@ -259,7 +260,7 @@ export class Pool {
   }
 }
 
-/** True if these blocks, by `keyOfBlock`, are a manifest and all that it lists. */
+/** True if `blocks`, which is keyed by `keyOfBlock`, contains a manifest and all the live blocks that it lists. */
 export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Block>): Promise<boolean> {
   const reader = {
     get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('the block was not supplied')),

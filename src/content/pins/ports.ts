@@ -94,7 +94,8 @@ export interface Entry {
 export interface Sealing {
   readonly index?: { repair(): Promise<boolean> }
   /**
-   * Both stores serve the folder's plaintext blocks by their plaintext CIDs, and sealed blocks by their sealed CIDs.
+   * This store and its `readable` both serve the folder's plaintext blocks by their plaintext CIDs, and sealed blocks
+   * by their sealed CIDs.
    */
   readonly store: BlockStore & Losses & { readonly readable: BlockStore }
   /**
@@ -103,7 +104,7 @@ export interface Sealing {
   seal(entries: readonly Entry[], options: Abortable): Promise<Entry[]>
   /** Entries for blocks that no machine has. */
   placeholders(entries: readonly Entry[]): Promise<Entry[]>
-  /** Undefined while this machine lacks the key. */
+  /** The CID of a sealed entry's plaintext. Undefined while this machine lacks the key. */
   plainOf(entry: Entry): CID | undefined
   /** For each block, the sealed blocks that manifests list for it. */
   namesOf(blocks: readonly CID[], options: Abortable): Promise<CID[][]>
@@ -220,19 +221,23 @@ export interface Shortage {
   /** Why the answer may be incomplete, although the members that it needs are online. */
   doubt?: Doubt | undefined
   /**
-   * If requested: the content that is at only one site, and the members that did not report. `except` does not apply.
+   * Present if requested: the content that is at only one site, and the members that did not report. It includes even
+   * the folders that the request's `except` leaves out of the other fields.
    */
   sites?: { onOne: OnOneSite[]; silent: PeerId[] }
 }
 
 export interface PinsSummary {
-  /** Pins that this peer holds or is fetching, their stored bytes (each block once), and the bytes still to arrive. */
+  /** Pins that this peer holds or is fetching. */
   pins: number
+  /** The stored bytes of those pins, each block counted once. */
   heldBytes: number
+  /** The bytes that are still to arrive. */
   reservedBytes: number
   capacity: number
-  /** Pins that this peer coordinates, and how many of these have too few copies or are changing holders. */
+  /** Pins that this peer coordinates. */
   driven: number
+  /** How many of the coordinated pins have too few copies or are changing holders. */
   underReplicated: number
 }
 
@@ -241,7 +246,7 @@ export type Doubt = TypeOf<typeof doubt>
 /** A folder or pin, or a number of them, without proven copies at two sites. */
 export type OnOneSite = TypeOf<typeof onOneSite>
 
-/** A pin or folder with copies that have no record. Only some groups of a large pin know its CID. */
+/** A pin or folder with copies that have no record. A large pin's `cid` may be missing: not all its groups name it. */
 export type Orphan = TypeOf<typeof orphan>
 
 export type Ruled = TypeOf<typeof ruled>

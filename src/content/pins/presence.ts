@@ -167,8 +167,8 @@ export class Presence {
   }
 
   /**
-   * The number of joined members, and how many are seen (`#isSeen`), as of the last update. If they lack a majority but
-   * the `standby` members have one, only those are counted.
+   * The number of joined members, and how many are seen (`#isSeen`), as of the last update. If no majority of all
+   * members is seen, but a majority of the `standby` members is, both numbers cover only the `standby` members.
    */
   get counted(): Count {
     return this.#counted
@@ -186,8 +186,9 @@ export class Presence {
   }
 
   /**
-   * True if the absent voters are past their grace period, so that sleepers may make copies without them. A sleeper
-   * that has only just reached another member waits, because it may be about to reach a voter too.
+   * True if sleepers may make copies although no majority of voters is seen: every absent voter is past its grace
+   * period. False for a short time after this peer first reaches another member, because it may be about to reach a
+   * voter too.
    */
   get mayAdd(): boolean {
     if (this.seesMajority || sleepersOf(this.#membership.view()).size === 0) return false

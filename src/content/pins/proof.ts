@@ -80,9 +80,9 @@ function liveBlocks(
 }
 
 /**
- * True if `members` is not empty and all of them pass an audit now. The audit covers one request's worth of blocks,
- * with `pick` one block, or with `whole` every block that is readable locally. If no local block is readable, a sampled
- * audit is not skipped: it uses a block fetched from the members.
+ * True if `members` is not empty and all of them pass an audit now. By default the audit covers as many local blocks as
+ * fit in one request; if none is readable, it uses a block fetched from the members. With `pick` it covers the one
+ * picked block, and with `whole` every block that is readable locally.
  */
 export async function allProve(
   deps: ProofDeps,

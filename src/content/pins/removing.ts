@@ -67,7 +67,8 @@ async function recordOf(
   cid: CID,
   { signal }: Abortable,
 ): Promise<{ record: PinRecord; pin: Pin | undefined }> {
-  // Only enough owners can show that there is no pin. If fewer answer but have it, act on the requests that they know.
+  // Conclude that there is no pin only if enough owners answered. If too few answered but they have the pin, act on the
+  // requests that they know.
   const record = await records.get(pinKey(cid), { ownersOnly: true, signal })
   const pin = pinOf(record)
   if (pin || !record.stale) return { record, pin }

@@ -55,7 +55,7 @@ export interface Reservation extends Disposable {
 export class HolderSpace {
   readonly #deps: RoomDeps
   #capacity: number
-  /** Bytes that were missing of each pin that is being fetched, and how many of them are still to come. */
+  /** One entry per running fetch. `needBytes`: what was missing at its start. `leftBytes`: what is still to come. */
   readonly #reservations = new Set<{ lease: Lease; needBytes: number; leftBytes: number }>()
   /** Counts releases. It starts at 1, because the previous process may have left blocks of unfinished fetches. */
   #releases = 1
@@ -107,7 +107,7 @@ export class HolderSpace {
     return bytes
   }
 
-  /** The missing bytes that no pin needs. They are known only after all replicas have been checked. */
+  /** The lost bytes that no replica needs any more. 0 until all replicas have been checked after the latest loss. */
   get #goneBytes(): number {
     const { store, holdings } = this.#deps
     if (this.#isRepairing || store.lostBytes !== this.#checkedBytes) return 0
@@ -195,7 +195,8 @@ export class HolderSpace {
   /** Call when a garbage collection begins. The result tells it which roots count against the capacity. */
   count(): HeldCount {
     const releases = this.#releases
-    // Running fetches count through their leases. An own copy does not count: its replica may have been refused.
+    // Collect the roots of replicas, custody and locks; running fetches count through their leases instead. Leave out
+    // own copies, since this peer may have refused to hold the same content for the cluster.
     const held = new Set<string>()
     const { holdings } = this.#deps
     for (const one of holdings.all())

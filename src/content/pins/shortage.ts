@@ -94,11 +94,11 @@ export async function waitingAnywhere(
     combined.flatMap(({ down = [] }) => down),
     signal,
   )
-  // A set counts once, with its worst reason.
+  // Each set was counted only under its worst reason. Drop the reasons that have nothing left to count.
   const distinct = reasons.filter(({ pins }) => pins > 0)
   const owners = membership.view().members.filter(({ capacity }) => capacity > 0)
   const away = owners.filter(({ peer }) => !presence.seesPeer(peer)).length
-  // Every record has an owner among the voters.
+  // Every record has an owner among the voters, so a record can lack an online owner only if a voter is offline.
   const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
   const isPartial = isVoterAway && away >= Math.min(deps.coordinator.copies, owners.length)
   return {

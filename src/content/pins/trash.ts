@@ -82,7 +82,10 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
   return going
 }
 
-/** Reads the record, since the pin may have been restored without this peer's knowledge. False if it cannot be read. */
+/**
+ * Checks with the record that a replica is still not wanted, since its pin may have been restored without this peer's
+ * knowledge. False if the record cannot be read.
+ */
 async function isStillTrash({ records, holdings }: Context, held: Replica, { signal }: Abortable): Promise<boolean> {
   const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
   signal?.throwIfAborted()

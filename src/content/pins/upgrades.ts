@@ -158,7 +158,8 @@ export class Upgrades extends WakeableWorker {
     await Promise.all(due.values().map((member) => this.#ask(member, signal)))
     const key = prefix + membership.self
     const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
-    // On a storage machine, the ring of unencrypted records has no member that could store the record.
+    // Postpone writing the record while no member could store it. On a storage machine, the ring of unencrypted records
+    // has no such member.
     const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
     if (isDue && hasOwners) {
       const { siblings, context } = await abortable(records.get(key, { signal }), signal)

@@ -91,7 +91,7 @@ export function summarize(all: readonly GroupState[], wanted: number, zoneOf: Zo
   const holders = first.filter((peer) => others.every((some) => some.includes(peer))).sort()
   const counts = { wanted, copies, copiesWithAway, holders, groups: all.length, ...toleratedBy(states, zoneOf) }
   if (states.some(isUntracked)) return { ...counts, state: 'unknown', why: untrackedText }
-  // Unless only one copy is wanted, one is not safe, even if no member could hold a second.
+  // A single copy is safe only if just one is wanted. That holds even if no member could store a second.
   const short = states.filter(
     (state) => !isReplicated(state) || holdersOf(state).length < Math.min(2, wanted) || awaitsZone(state, zoneOf),
   )
@@ -131,7 +131,8 @@ export function whileScanning(verdict: Replication, { isHere, isElsewhere, failu
 }
 
 /**
- * Adds the copies that were just confirmed, unless a coordinator contradicts them. They never make the state `safe`.
+ * Raises a verdict's copy counts to include `recent`, the copies that were just confirmed. Ignores those on members
+ * that a coordinator reports as failing or away. The verdict's state does not change.
  */
 export function withRecentCopies(verdict: Replication, states: readonly GroupState[], recent: Parts): Replication {
   const doubted = new Set(placesOf(states).flatMap(({ peerId, state }) => (isHopeful(state) ? [] : [peerId])))
@@ -150,7 +151,7 @@ export function keptText(copiesWithAway: number): string {
 
 const worstFirst: readonly ReportedHolder['state'][] = ['away', 'failing', 'fetching', 'asked', 'held', 'full']
 
-/** Each member's part: the bytes that it has of all groups, and the state of the group it is furthest behind with. */
+/** For each member, its bytes summed over all groups, and its worst state in any group, by `worstFirst`. */
 export function placesOf(states: readonly GroupState[]): Omit<PlaceInfo, 'zone'>[] {
   const reported = states.flatMap(({ report }) => report?.holders ?? [])
   return Array.from(

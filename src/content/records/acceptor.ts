@@ -38,7 +38,8 @@ export class Acceptor {
     return this.#deps.replica.exclusively(key, async () => {
       const [promised, accepted] = this.#read(key)
       if (compareBallots(ballot, promised) <= 0) return { type: 'outbid', ballot: promised }
-      // A write that is in the record need not be completed, but its ballot still outranks those accepted earlier.
+      // If the accepted write is in the record already, report only its ballot. The proposer need not complete that
+      // write, but the ballot must still outrank writes that were accepted earlier.
       const reported: Accepted | undefined = accepted && [accepted[0], this.#open.has(key) ? accepted[1] : null]
       await this.#write(key, ballot, reported)
       return { type: 'promised', set: this.#deps.replica.bytesOf(key) ?? null, accepted: reported ?? null }

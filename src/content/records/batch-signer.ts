@@ -50,7 +50,7 @@ export class BatchSigner {
         signed.resolve(write)
       }
     } catch (error) {
-      // A write that cannot be encoded must not fail the others.
+      // Retry one by one, so that a write that cannot be encoded does not fail the others.
       if (waiting.length > 1) for (const one of waiting) this.#signSome([one])
       else waiting[0]!.signed.reject(error)
     }

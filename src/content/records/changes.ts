@@ -70,7 +70,8 @@ export class Changes extends WakeableWorker {
   attach(source: ChangeSource): () => void {
     this.#source = source
     const stopWatching = source.watch(this.#prefix, (found) => {
-      // The first listing may have taken this change for an old value.
+      // The first listing may have marked this very change as seen without delivering it, so undo that. If the listing
+      // saw an even newer version, list again instead of delivering this one.
       const seen = this.#seen.get(found.key)
       if (seen?.isDelivered === false) this.#seen.delete(found.key)
       if (seen?.isDelivered === false && isNewer(seen.version, found.context)) this.#noteGap('likely')
@@ -93,8 +94,8 @@ export class Changes extends WakeableWorker {
     for await (const { entries, isComplete } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
-        // Under a strict policy, only a strict read distinguishes a value that predates the policy from a plain write
-        // that the policy excludes.
+        // Read a stale entry again. Under a strict policy, a listing cannot distinguish a value that predates the
+        // policy from a plain write that the policy excludes; only a strict read can.
         const found = listed.stale && this.#source ? await this.#source.get(listed.key, { signal }) : listed
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
@@ -160,7 +161,7 @@ export class Changes extends WakeableWorker {
       if (seen.hasValue) await this.#offerInTurn(foundOf(key, emptySet), signal)
     }
     if (!hasFailed) return
-    // The time spent waiting for a silent member says nothing about the cost of a listing.
+    // Do not base the next pause on this listing's duration: it includes the wait for a member that did not answer.
     this.#lastListing.tookMs = 0
     throw new RecordsError('QUORUM_UNAVAILABLE', 'a member did not list its names', { retryable: true })
   }

@@ -62,7 +62,7 @@ interface Issued {
 
 export type { Asked }
 
-/** Owners that were asked to store a value together with their vote, and whether they have. */
+/** Owners that were asked to store a value along with their vote. Each function resolves to whether the owner did. */
 export interface EarlyCopies {
   readonly epoch: string
   readonly stored: ReadonlyMap<PeerId, () => Promise<boolean>>
@@ -100,7 +100,8 @@ export class QuorumCoordinator {
       const call = this.#newCall(plan, asked, known, ask)
       const isEnough = await call.run()
       const outcome = this.#outcome(key, plan, call, isEnough)
-      // A local copy held for other owners does not count toward the quorum, but is still merged into the result.
+      // Merge in a local copy that is held for other owners, although it does not count toward the quorum. After a long
+      // absence, use it only if no member has answered.
       const isHidden = known.has(self) || (this.#deps.readiness.wasAway && call.answers.size > 0)
       const own = isHidden ? undefined : this.#deps.replica.read(key)
       if (own) outcome.set = this.#deps.rules.merge(outcome.set, own.set)
@@ -123,9 +124,9 @@ export class QuorumCoordinator {
   }
 
   /**
-   * The version that a write without a context replaces: the local one on an owner, otherwise the result of a read. A
-   * strict write always reads first, so that in a minority it fails before storing anything that could spread later.
-   * Throws QUORUM_UNAVAILABLE.
+   * The siblings that a write without a context replaces. An owner uses its local copy, and any other peer reads the
+   * key. A strict write reads even on an owner, so that without a majority it fails before storing anything that could
+   * spread later. Throws QUORUM_UNAVAILABLE.
    */
   async present(key: string, asked: Asked): Promise<SiblingSet> {
     if (asked.isStrict) {
@@ -184,7 +185,10 @@ export class QuorumCoordinator {
     if (owners === 0 || needOf(level, owners) === undefined) throw tooFewOwners(level, owners)
   }
 
-  /** Merges other members' copies into a read when too few of the answering owners have received the partition. */
+  /**
+   * Merges other members' copies into `outcome`, for a read in which too few of the answering owners have received the
+   * partition. Skipped if the read found a value, unless it is strict or its explicit level is more than one.
+   */
   async #search(key: string, plan: Plan, { level, isStrict, signal }: Asked, outcome: Outcome): Promise<void> {
     const { peers, rules, rings } = this.#deps
     const needsQuorum = level !== undefined && level !== 'one' && level !== 1
@@ -268,7 +272,7 @@ export class QuorumCoordinator {
     throw this.#unavailable(plan, undefined, asked, 'write')
   }
 
-  // Returns before the write is durable here, so that the local commit and those of the other owners run in parallel.
+  // Returns before the write is durable here, so that this peer and the other owners commit it in parallel.
   async #issueAsOwner(write: Write): Promise<Issued> {
     const decided = Promise.withResolvers<Uint8Array>()
     const answer = this.#deps.issueHere(write, decided.resolve)

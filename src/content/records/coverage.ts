@@ -52,7 +52,8 @@ export class PartitionCoverage {
     const base = this.#base
     if (!base || !rings.isOwner(partition)) return false
     if (this.isCurrent) return true
-    // A quorum of fewer owners need not include one that acknowledged a write.
+    // If `copies` was lowered, catch up first: a quorum of the fewer owners may include none that acknowledged an
+    // earlier write.
     if (ringOf(base.view).owners(partition, base.copies).length > rings.copies) return false
     // A store that was alone knows nothing about the records of the members it has met since.
     if (base.view.members.length === 1) return false
@@ -138,7 +139,8 @@ export class CatchUpWorker extends WakeableWorker {
         if (!heard.has(peer)) await antiEntropy.compareWith(peer, signal)
         heard.add(peer)
         if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
-        // A member with a lower `copies` setting compares only some of the partitions that this one owns.
+        // Do not count a member with a lower `copies` setting as done: it compares only some of the partitions that
+        // this peer owns.
         const theirs = expect(await peers.ask(peer, { type: 'hashes', ranges: [] }, { signal }), 'hashes').copies
         if (theirs !== undefined && theirs < Math.min(rings.copies, rings.owners(0).length)) continue
         await antiEntropy.compareWith(peer, signal)

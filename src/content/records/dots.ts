@@ -56,12 +56,14 @@ export class Dots {
   readonly store: StoreId
   readonly #deps: DotsDeps
   readonly #generations = new Map<number, number>()
-  /** The last count issued, and the last count reserved. */
+  /** The last count issued. */
   #last: number
+  /** The last count reserved. */
   #reserved: number
   #reserving: Promise<void> | undefined
-  /** The number of crashes and failed commits that may have lost a write already sent out, and its value on disk. */
+  /** The number of crashes and failed commits that may have lost a write that was already sent to other peers. */
   #losses: number
+  /** `#losses` as it is on disk. */
   #lossesKept: number
   #isClosed = false
   readonly #jumps: SleepWatch
@@ -104,7 +106,8 @@ export class Dots {
     const { store, count } = this.#dotIn(partition, set)
     this.#last++
     const chosen = idFor(set.seen, store, run)
-    // A reused ID can be at this count already only because of a rolled-back run or a forged version.
+    // If the key's version already has this count or a higher one for a reused ID, use this run's own ID instead. Only
+    // a rolled-back run or a forged version can cause that.
     const isTaken = chosen !== `${store}.${run.id}` && (set.seen.get(chosen) ?? 0) >= count
     return { store: isTaken ? `${store}.${run.id}` : chosen, count }
   }
@@ -179,7 +182,7 @@ export class Dots {
   }
 }
 
-/** The ids under which runs of one generation of a store have issued dots of a key. */
+/** The IDs in a key's version vector that belong to runs of `store`, which names one generation of a store. */
 function runsIn(seen: Vector, store: StoreId): StoreId[] {
   return [...seen.keys()].filter((id) => id.startsWith(`${store}.`))
 }

@@ -20,7 +20,8 @@ export class Followers {
   }
 
   add(prefix: string, listener: (found: Found) => void): () => void {
-    // `PrefixListeners` catches errors, so a listener that throws on one record still receives the rest.
+    // Replay the stored records through a `PrefixListeners`. It catches errors, so a listener that throws on one record
+    // still receives the rest.
     const newcomer = new PrefixListeners(this.#log)
     newcomer.add(prefix, listener)
     for (const key of this.#replica.keys(prefix, undefined)) {

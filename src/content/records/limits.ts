@@ -23,8 +23,8 @@ export const strictLimits = {
   /** Policies in a cluster. They are part of the layout, which has to fit into one message. */
   policiesMax: 256,
   /**
-   * Members that start any layout change in the background; more would compete. The rest act only if their own entry is
-   * outdated.
+   * How many members may start any layout change in the background; more would compete. Every other member starts a
+   * change only if its own entry in the layout is outdated.
    */
   initiatorsMax: 3,
   /** Members or keys that are queried concurrently. */
@@ -33,7 +33,7 @@ export const strictLimits = {
   searchedMax: 32,
   /** Memory for the values of keys whose next ballot is already prepared. */
   preparedBytesMax: 4 * 1024 * 1024,
-  /** Recent local votes used to estimate disk latency: enough that one of them ran on an idle event loop. */
+  /** How many recent local votes are timed to estimate disk latency: enough that one ran on an idle event loop. */
   ownVotesTimed: 16,
   /** Rounds skipped after a lost ballot, to overtake a proposer that advances one round per write. */
   roundsSkipped: 1_024,

@@ -117,7 +117,7 @@ function checkedPage(
   { prefix, after }: { prefix: string; after: string },
 ): Omit<Page, 'peer'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
-  // An empty page that announces more would be requested forever.
+  // Also reject an empty page that announces more, or the same page would be requested forever.
   if (!records.every(isAsked) || (more && records.length === 0))
     throw invalid('a page of records that does not match the request')
   return { records: records.map(([key, bytes]) => [key, checkedSet(deps, key, bytes)]), more }

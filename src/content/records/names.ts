@@ -57,7 +57,8 @@ export class Names {
   async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
     const reading = readBefore(options)
     const present = await this.#records.get(keyOf(name), reading)
-    // Without a majority, the name may exist after all. Let the strict write report the missing majority.
+    // If a strict read missed its majority, the name may exist after all. Go on to the write, which then reports the
+    // missing majority.
     if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
     return written(await this.#records.remove(keyOf(name), { ...options, mustExist: true }))
   }

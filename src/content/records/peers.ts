@@ -39,7 +39,8 @@ export class RecordsClient {
     if (peer === membership.self) return await local(request)
     const answer = await this.#call(peer, request, layouts.stamp, options)
     if (answer.type !== 'layout') return answer
-    // Adopting writes to disk. A full disk must not make plain reads fail.
+    // Adopting a layout writes to disk. Ignore a failure unless this is a layout request, so that a full disk does not
+    // make plain reads fail.
     if (answer.layout)
       await layouts.adopt(answer.layout).catch((error: unknown) => {
         if (isLayoutRequest(request)) throw error

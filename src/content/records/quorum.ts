@@ -52,7 +52,7 @@ export function majorityOf(owners: number): number {
   return Math.floor(owners / 2) + 1
 }
 
-/** Answers that count for a group: its owners', and those of stand-ins in place of owners that have not answered. */
+/** Counts the answers for a group. A stand-in's answer counts only in place of an owner that has not answered. */
 export function countOf(group: Group, plan: Plan, answered: Peers): number {
   const owners = countIn(group.owners, answered)
   return owners + Math.min(countIn(plan.standIns, answered), group.owners.length - owners)

@@ -65,7 +65,8 @@ export class Readiness {
   async compared(peer: PeerId | undefined): Promise<void> {
     const { membership, table } = this.#deps
     if (!this.#met) return
-    // An invited peer is never the only member: it has not learned of the others yet, or lost them in a crash.
+    // Stay incomplete while an invited peer knows no other member. There must be some: it has not learned of them yet,
+    // or has lost them in a crash.
     if (this.hasMetNobody) return
     if (peer) this.#met.add(peer)
     const isOpen = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
@@ -74,7 +75,10 @@ export class Readiness {
     this.#met = undefined
   }
 
-  /** Notes contact with other owners. This ends `wasAway` only with `isClear`: no partition is left to hand off. */
+  /**
+   * Records contact with other owners, which ends `wasAway`. After a long absence it does nothing until `isClear` is
+   * true, which means that no partition is left to hand off.
+   */
   async met(isClear: boolean): Promise<void> {
     if (this.wasAway && !isClear) return
     this.#wasAway = false

@@ -136,15 +136,18 @@ export class Replica {
     })
   }
 
-  /** Stores a verified set that is not empty, atomically with the vote that chooses it. */
+  /**
+   * Merges `chosen` into the local record, and stores the vote that chose it in the same transaction. The set must be
+   * verified already, and not empty.
+   */
   mergeChosen(key: string, chosen: SiblingSet, vote: TableOperation): Promise<Stored> {
     return this.#change(key, [], (set) => this.#deps.rules.merge(set, chosen), { vote })
   }
 
   /**
-   * Called when `owner` has stored the encoded set `version`, or its hint was redirected; `news` is its merged set, if
-   * that differs. Deletes the hint, and the stand-in's copy if it is no longer needed. Both are kept if the local
-   * record has changed in the meantime.
+   * Deletes the hint for `owner`, and the stand-in's copy if it is no longer needed. Call it when `owner` has stored
+   * the encoded set `version`, or when the hint was redirected. `news` is the owner's merged set, if that differs, and
+   * is merged here first. Nothing is deleted if the local record has changed in the meantime.
    */
   async delivered(key: string, owner: PeerId, version: Uint8Array, news: Uint8Array | undefined): Promise<void> {
     const merged = news ? (await this.merge(key, news)).bytes : version
@@ -167,7 +170,8 @@ export class Replica {
     if (!sameBytes(this.digests.of(partition), hash)) return false
     const records = [...rowsOf(this.#deps.table, kinds.owned, partition)]
     const promises = [...rowsOf(this.#deps.table, kinds.promise, partition)].map(([row]) => ({ delete: row }))
-    // Advance the generation first, so that even after a crash this store does not reuse the ID of the deleted dots.
+    // Advance the generation before deleting the records. Then, even after a crash, this store issues no more dots in
+    // this partition under the ID that the deleted ones had.
     const generation = this.#deps.dots.nextGeneration(partition)
     await this.#deps.table.write([generation.row, ...promises])
     generation.apply()
@@ -257,9 +261,9 @@ export class Replica {
     const wasOwner = this.#deps.rings.isOwner(partition)
     return this.exclusively(key, async () => {
       const rows = this.#rows(partition, key)
-      // Store an owner's copy if this peer was an owner when the change was queued, even if the ring has changed since,
-      // or if there is no hint to store. Hand-off moves an owner's copy, but a stand-in's copy without a hint stays
-      // forever.
+      // Store an owner's copy if this peer was an owner when the change was queued, even if the ring has changed since.
+      // Also do so instead of creating a stand-in's copy without a hint: that would stay here forever, whereas hand-off
+      // moves an owner's copy.
       const isOwner = wasOwner || (missing.length === 0 && !rows.stoodIn)
       const before = this.#setOf(key, rows)
       const set = await decide(before, partition)

@@ -57,7 +57,7 @@ export class Holder extends WakeableWorker {
   readonly #running = new Set<Promise<void>>()
   /** Replicas that may lack a block, since the store has lost one. */
   readonly #toRecheck = new Set<Replica>()
-  /** By key, why there was no space. An entry is valid while `room.changes` is the same. */
+  /** By key, why this holder gave up a copy for lack of space. An entry is ignored once `room.changes` has moved on. */
   readonly #refused = new Lru<string, { changes: number; why: string }>(pinLimits.holdRefusalsMax)
   /** By folder, the monotonic time of the first request for one of its groups. */
   readonly #firstAskedAtMs = new Lru<string, number>(pinLimits.holdRefusalsMax)
@@ -117,7 +117,9 @@ export class Holder extends WakeableWorker {
     return this.#obstacles.gate(set, gate)
   }
 
-  /** A disk has gone or returned. Fetches may be waiting for blocks that are here again, so they start over. */
+  /**
+   * Call when a disk has gone or returned. Restarts all fetches, which may be waiting for blocks that are here again.
+   */
   restartFetches(): void {
     for (const replica of this.#deps.holdings.all())
       if (!replica.isHeld) this.#restart(replica, 'a disk has gone or returned')
@@ -195,23 +197,25 @@ export class Holder extends WakeableWorker {
     const replica = await holdings.take(key, pin)
     if (isAddedAgain(replica, this.stateOf(replica), pin))
       this.#restart(replica, 'the content was added again', noObstacle)
-    // The coordinator may choose another member until the fetch has found out how much is here already.
+    // Report `full` until the fetch has measured how much of the content is here already. Meanwhile the coordinator may
+    // choose another member.
     if (mayNotFit)
       this.#update(replica, { isFull: true, why: refused?.why ?? 'checking which blocks are already stored' })
-    // A disk that takes no writes may hold the content all the same, but the copy does not count until its locks are
-    // stored.
+    // Tolerate a failed write, because an unwritable disk may still hold the content. But if the group has locks, do
+    // not report the copy as complete until they are stored.
     let isUnlocked = false
     await holdings.noteRecord(replica, pin).catch((error: unknown) => {
       isUnlocked = pin.group?.locks !== undefined
       log.debug(`could not save the state of ${key}: ${sentenceOf(error)}`)
     })
     const { readAtMs } = this.#update(replica, { others, from, askedAtMs: clock.monotonicMs() })
-    // After a failed audit, the request is repeated until the next audit. One full read answers them all.
+    // After a failed audit, the coordinator sets `again` in every request until the next audit. One full read of the
+    // replica answers them all, so do not repeat a recent one.
     if (again && clock.monotonicMs() - readAtMs > pinTimes.rereadLeastMs) {
       await this.#setIncomplete([replica])
       holdings.unverify(replica)
     } else if (again && pin.group) this.#recheck(replica)
-    // The running fetch may be waiting for a block that the group no longer needs.
+    // After a rewrite, abort the running fetch: it may be waiting for a block that the group no longer needs.
     if (pin.group && pin.group.rewrites > rewrites) this.#abort(replica, 'the group was rewritten')
     if (!replica.isHeld) this.wake()
     return this.#progressOf(replica, { isUnlocked })
@@ -296,7 +300,7 @@ export class Holder extends WakeableWorker {
   #withdraw(broken: readonly Replica[]): Promise<void> {
     for (const replica of broken) {
       this.#recheck(replica)
-      // A fetch that began before the loss would count the lost block as present.
+      // Abort a group's running fetch. It began before the loss, so it would count the lost block as present.
       if (replica.pin.group) this.#abort(replica, 'a block was lost')
     }
     return this.#setIncomplete(broken)
@@ -397,8 +401,9 @@ export class Holder extends WakeableWorker {
   }
 
   /**
-   * Delays the first fetch of a large folder's data: users often open a folder right after it was shared, perhaps as
-   * lean or partial, which excludes this machine as a holder.
+   * The monotonic time before which a group is not fetched, or 0. Only the first fetch of a large folder's data is
+   * delayed: users often open a folder right after it was shared, and opening it as lean or partial excludes this
+   * machine as a holder.
    */
   #firstFetchAtMs({ key, pin, isPreferred, wasHeld }: Replica): number {
     const isLarge = pin.group?.kind === 'data' && pin.group.placement.setBytes >= groupLimits.collectBytes
@@ -450,8 +455,8 @@ export class Holder extends WakeableWorker {
   }
 
   /**
-   * Returns true if some trash was released. Disabled under custody; otherwise a member could destroy content by
-   * removing its pin and then filling its holders.
+   * Releases the oldest replicas in the trash to make room, and returns true if there were any. Does nothing while
+   * custody is active; otherwise a member could destroy content by removing its pin and then filling its holders.
    */
   async #evictTrash(needBytes: number, signal: AbortSignal): Promise<boolean> {
     const { room, custody } = this.#deps
@@ -470,7 +475,8 @@ export class Holder extends WakeableWorker {
     this.#update(replica, state)
     log.debug(`could not fetch a complete copy of ${replica.cid}: ${why}`)
     if (code === 'STORE_FULL') this.diskWatch.add(replica.key, 0)
-    // Collect the fetched blocks, or a pin that is larger than stated would accumulate over repeated attempts.
+    // Run garbage collection. Otherwise each attempt at a pin that is larger than stated would leave more blocks
+    // behind.
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
     if (action === 'retry' && replica.isHeld) {
       this.#update(replica, { doneBytes: 0 })

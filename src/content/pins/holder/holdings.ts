@@ -197,7 +197,7 @@ export class Holdings {
     return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
   }
 
-  /** Roots without a row, as an import without a running peer leaves them. */
+  /** The pinned roots that belong to no replica or own copy. An import without a running peer leaves such roots. */
   unregistered(): CID[] {
     const isKnown = (key: string): boolean => this.#own.has(key) || this.#replicas.has(key) || !!this.#leavingCopy(key)
     return [...this.#deps.roots.list()].filter((cid) => !isKnown(pinKey(cid)))
@@ -239,7 +239,7 @@ export class Holdings {
     return replica
   }
 
-  /** Takes in a newer value of the record, which is published again if the record is ever lost. */
+  /** Updates a replica with a newer value of its record. This value is published again if the record is ever lost. */
   async noteRecord(replica: Replica, seen: Pin): Promise<void> {
     const { key, pin: before } = replica
     const pin = seen.group ? { ...mergePins(before, seen), holders: seen.holders } : seen
@@ -251,7 +251,7 @@ export class Holdings {
       this.#change(replica, { cid: CID.parse(pin.cid), sizeBytes: pin.sizeBytes, isHeld: false })
     if (pin.group?.locks) await this.#turns.run(key, () => this.#applyLocks(replica, pin))
     if (this.#deps.custody?.tracks(key)) await this.#deps.custody.observe(key, pin)
-    // Until the new revision is complete, the row describes the last one.
+    // Skip the write while a group's new revision is incomplete: the row must still describe the last complete one.
     if (isNew) await this.#write(replica, () => replica.isHeld || !replica.verified)
   }
 
@@ -273,8 +273,8 @@ export class Holdings {
   }
 
   /**
-   * Marks a replica complete. Every block below the root of `pin` must be durable and leased. A group may have a newer
-   * manifest by now.
+   * Records that the content of `pin` is complete here. Every block below its root must be durable and leased. If the
+   * group has a newer manifest by now, the older one is kept as verified and the replica stays incomplete.
    */
   complete(replica: Replica, pin = replica.pin): Promise<void> {
     const [{ table, named, custody }, { key }] = [this.#deps, replica]
@@ -300,14 +300,14 @@ export class Holdings {
     })
   }
 
-  /** A block is missing, so the replica is not held until it has been completed again. */
+  /** Marks a replica as not held, until `complete` is called again. Call it when a block is missing. */
   async incomplete(replica: Replica): Promise<void> {
     if (!replica.isHeld || !this.has(replica)) return
     this.#change(replica, { isHeld: false })
     await this.#write(replica)
   }
 
-  /** Every block of a group is to be read again. */
+  /** Forgets which manifest of a group was verified, so that the next fetch reads every block again. */
   unverify(replica: Replica): void {
     this.#change(replica, { verified: undefined })
   }
@@ -369,7 +369,9 @@ export class Holdings {
     await this.#deps.table.write([{ delete: pendingPrefix + id }], options)
   }
 
-  /** Takes back a request that could not be written to the records. What was here before it stays. */
+  /**
+   * Takes back a request that could not be written to the records. An own copy or root that existed before it stays.
+   */
   async withdraw({ key, id, before, hadRoot }: PendingRequest): Promise<void> {
     this.#interrupted.delete(id)
     const own = this.#own.get(key)
@@ -378,7 +380,8 @@ export class Holdings {
       [...(before?.pinRequests ?? []), ...own.pinRequests].map((request) => [request.id, request]),
     )
     requests.delete(id)
-    // A full disk may refuse the writes below. The reconciler releases an own copy without requests later.
+    // Update memory first, because a full disk may refuse the writes below. If that leaves an own copy without
+    // requests, the reconciler releases it later.
     this.#own.set(key, { ...own, pinRequests: [...requests.values()] })
     if (requests.size === 0 && !hadRoot) await this.removeOwn(key, { kind: 'withdrawn', isVoluntary: true })
     else if (requests.size === 0) this.#own.delete(key)

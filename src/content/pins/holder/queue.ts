@@ -73,7 +73,8 @@ export class FetchQueue {
 
   #isBatched(replica: Replica): boolean {
     const { isAlone, why } = this.#deps.stateOf(replica)
-    // One fetch asks the same peers for all its roots, and private blocks have other peers than plain ones.
+    // Do not batch private pins: a batch asks the same peers for all its roots, and private blocks come from other
+    // peers than plain ones.
     return isSmall(replica.pin) && !isPrivateBlock(replica.cid) && !replica.wasHeld && !isAlone && why === undefined
   }
 

@@ -26,7 +26,7 @@ type Terms = Map<Term['mode'], Term>
 const add = (terms: Terms, term: Term): Terms => terms.set(term.mode, longerOf(terms.get(term.mode) ?? term, term))
 
 export class LockAnnouncer {
-  /** Locks may have been lifted, or their content may have left the groups, since the last review. */
+  /** True if, since the last `review`, locks may have been lifted or locked content may have left the groups. */
   isReviewDue = true
   readonly #deps: FolderDeps
   readonly #set: LiveSet
@@ -83,7 +83,8 @@ export class LockAnnouncer {
   async review(state: OpaqueState, options: Abortable): Promise<void> {
     const { hooks, history } = this.#deps
     const groups = [...this.#set.records]
-    // A notice may belong to a state that has not arrived here.
+    // Give up unless `state` includes the state that each group is based on. Otherwise a notice could be released whose
+    // lock is in a state that has not arrived here.
     await this.#set.refresh(options)
     for (const { cid } of [...this.#set.records.values()]) {
       const basis = await this.#set.basisOf(CID.parse(cid), options).catch(() => undefined)
@@ -117,10 +118,11 @@ export class LockAnnouncer {
         return false
       }
     } catch {
-      // The earlier state has been collected.
+      // The earlier state is unreadable, usually because it was garbage collected. Continue without it.
       options.signal?.throwIfAborted()
     }
-    // Announcing an old lock again would restart its period.
+    // Without an earlier state to compare with, go through all locks. Skip old ones that a notice already covers,
+    // because announcing them again would restart their period.
     const longest = known.reduce(add, new Map() as Terms)
     const recentMs = Math.min(last?.atMs ?? Number.POSITIVE_INFINITY, clock.nowMs()) - lockTimes.recentMs
     const isOld = ({ mode, untilMs, forMs }: StateLock): boolean => {
@@ -148,7 +150,8 @@ export class LockAnnouncer {
     const { groups, local, passed } = this.#deps
     const sinceMs = passed.elapsedMs
     let given: Notice[] = []
-    // The record may have notices that this machine has not seen, and the new serial must be higher than all of theirs.
+    // Create the notices from the merged record. It may have notices that this machine has not seen, and a new notice's
+    // serial must be higher than all of theirs.
     const change = (merged: GroupPin): GroupPin => {
       given = terms.map((term) => noticeOf(term, merged.group))
       return withNotices(merged, given)

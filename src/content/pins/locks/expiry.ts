@@ -27,7 +27,7 @@ export class LockExpiry implements Disposable {
     this.#stop?.()
   }
 
-  /** Returns the milliseconds until the next lock ends. */
+  /** Ends the locks that have expired or been released. Returns the milliseconds until the next lock ends. */
   async sweep({ isIdle, signal }: { isIdle: boolean; signal: AbortSignal }): Promise<number> {
     const { locks, clock } = this.#deps
     if (!isIdle && clock.monotonicMs() - this.#readAtMs >= custodyTimes.sweepMs) {

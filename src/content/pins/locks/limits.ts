@@ -8,7 +8,7 @@ export const lockLimits = {
   noticesMax: 8,
   /** Manifests that a holder keeps for one group before it merges some. */
   keptMax: 32,
-  /** Holders add this fraction to a period, so that a group which does not change needs few notices. */
+  /** Holders lengthen a lock's period by this fraction, so that a group which does not change needs few notices. */
   slackShare: 1 / 16,
 } as const
 

@@ -180,7 +180,10 @@ export class Locks {
     })
   }
 
-  /** Adds `next` to the kept manifests. It replaces a predecessor whose blocks and lock period it includes. */
+  /**
+   * Adds `next` to the kept manifests. An earlier entry is dropped if the notice of `next` outlasts it and the manifest
+   * of `next` is known to list all its blocks.
+   */
   async #with(kept: readonly Kept[], next: Kept): Promise<Kept[]> {
     const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
     const last = shorter.at(-1)?.root
@@ -190,13 +193,16 @@ export class Locks {
     return [...kept.filter((one) => !replaced.includes(one)), next]
   }
 
-  /** Unites two manifests, unless one cannot be read or their blocks do not fit into one. */
+  /**
+   * Merges the two kept manifests that `closestPair` chooses. Tries another pair if a manifest is unreadable, only one
+   * of them is sealed, or together they list too many blocks. Returns `kept` if no pair can be merged.
+   */
   async #merged(kept: readonly Kept[], lease: ReturnType<BlockStore['lease']>): Promise<readonly Kept[]> {
     let candidates = kept
     for (let pair = closestPair(kept); pair; pair = closestPair(candidates)) {
       const [a, b] = pair
       const lists = [await this.#live(a.root), await this.#live(b.root)]
-      // A forged label must not displace the true one.
+      // Deduplicate by CID and label together, so that an entry with a forged label cannot displace the true one.
       const idOf = ({ cid, label = new Uint8Array() }: Entry): string =>
         keyOfBlock(cid) + Buffer.from(label).toString('latin1')
       const live = [...new Map(lists.flatMap((list = []) => list.map((one) => [idOf(one), one] as const))).values()]
@@ -241,7 +247,9 @@ export class Locks {
     })
   }
 
-  /** Deletes the states that none of these manifests lists. */
+  /**
+   * Deletes a group's locked states that none of these manifests lists. Deletes nothing if a manifest is unreadable.
+   */
   async #forgetStates(key: string, roots: ReadonlySet<string>): Promise<void> {
     let gone = this.#statesBelow(`${key} `).filter((one) => one.key === key)
     for (const root of roots) {

@@ -35,14 +35,14 @@ export function longerOf<T extends Term>(a: T, b: Term): T {
   return { ...a, forMs: Math.max(a.forMs, b.forMs), untilMs: Math.max(a.untilMs, b.untilMs) }
 }
 
-/** The least notice that outlasts both. */
+/** A notice that outlasts both `a` and `b`, and locks no longer than that requires. */
 export function joinNotices(a: Notice, b: Notice): Notice {
   return { ...longerOf(a, b), serial: Math.max(a.serial, b.serial), revision: Math.max(a.revision, b.revision) }
 }
 
 /**
- * Creates a group's next notice. Periods are rounded up a little, so that those of successive writes are equal and
- * replace each other.
+ * Creates a group's next notice. Its period is rounded up a little, so that successive writes give notices with equal
+ * periods, and each notice replaces the previous one.
  */
 export function noticeOf(term: Term, group: { revision: number; locks?: readonly Notice[] | undefined }): Notice {
   const unitMs = 2 ** Math.floor(Math.log2(Math.max(1, slackOf(term.forMs) / 16)))
@@ -54,14 +54,15 @@ export function noticeOf(term: Term, group: { revision: number; locks?: readonly
 /** True if holders that got a notice `ageMs` ago keep its manifest long enough for a lock that begins now. */
 export function suffices(given: Term, ageMs: number, term: Term): boolean {
   const slackMs = slackOf(given.forMs)
-  // A holder's `lock.max` may have cut a longer period, so only the lock's own slack may have been used up.
+  // Even a notice with a much longer period must be no older than the new lock's slack, because a holder's `lock.max`
+  // may have shortened that period.
   const isLongEnough = ageMs <= slackOf(term.forMs) && ageMs + term.forMs <= given.forMs + slackMs
   return given.mode === term.mode && isLongEnough && term.untilMs <= given.untilMs + slackMs
 }
 
 /**
- * The remaining periods of a group's notices, for a new group. Notices that were themselves inherited (serial 0) are
- * left out, or the lock would never end.
+ * The notices that a new group inherits from an old one, shortened to their remaining periods. Notices that were
+ * themselves inherited (serial 0) are left out, or the lock would never end.
  */
 export function inherited(all: readonly Notice[] | undefined, nowMs: number): Notice[] {
   return inForce(all).flatMap((one) => {

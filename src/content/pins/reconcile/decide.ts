@@ -22,7 +22,7 @@ export interface LocalCopies {
 }
 
 export type Decision =
-  /** `retries`: the record may allow a release soon, and nobody will announce that. */
+  /** `retries`: check again later, because the record may soon allow a release and nobody will announce that. */
   | { action: 'keep'; retries: boolean }
   /** Write `pin`, because the record is lost, or lacks a request or revision that this machine has. */
   | { action: 'publish'; pin: Pin }
@@ -95,7 +95,8 @@ export function decideWithoutRecord(
 ): Decision {
   const pin = replica?.pin ?? own
   if (!pin || record.acks < record.wanted) return keep
-  // An own copy without a request is left by a failed `pin add` on a full disk.
+  // Release on an admin's ruling, or if the copy has no request to publish. A failed `pin add` on a full disk leaves
+  // such an own copy.
   if (ruling === 'release' || (pin.pinRequests.length === 0 && (!replica || (wasAway && !own))))
     return { action: 'release', own: !!own, replica: !!replica, provenFor: undefined, retries: false }
   if (wasAway && ruling !== 'restore') return { action: 'orphan' }

@@ -20,7 +20,10 @@ export type HandoverDeps = Context & { coordinator: Coordinator; pinSets: PinSet
 
 export class Handover {
   readonly #deps: HandoverDeps
-  /** Keys that were proven elsewhere, each with the own copy at that time: pinning it again needs a new proof. */
+  /**
+   * Keys whose content was proven on other members. The value is the own copy at the time of the proof, so that pinning
+   * the content again invalidates the proof.
+   */
   readonly #proven = new Map<string, Pin | undefined>()
 
   constructor(deps: HandoverDeps) {
@@ -47,7 +50,8 @@ export class Handover {
   async proveAgain({ signal }: Abortable): Promise<boolean> {
     this.reset()
     const trash = await this.prove({ signal })
-    // The proofs may have taken minutes, in which a pin may have been restored.
+    // Check that these pins are still in the trash: one may have been restored during the proofs, which can take
+    // minutes.
     const reports = await askCoordinators(this.#deps, trash, { signal })
     for (const key of trash) if (!reportsTrash(key, reports.get(key))) this.#proven.delete(key)
     return this.remaining().keys.length === 0
@@ -90,7 +94,7 @@ export class Handover {
     const { membership, presence, holdings } = this.#deps
     const replica = holdings.get(key)
     if (!report || (replica && !this.#deps.holder.isFailing(replica))) return false
-    // An absent member may have the missing blocks, until it is forgotten.
+    // Keep waiting while any member is offline and has not been forgotten: it may have the missing blocks.
     if (membership.members().some((member) => member.state !== 'left' && !presence.isHere(member))) return false
     const others = report.holders.filter(({ peer }) => peer !== membership.self)
     if (others.some(({ state }) => state !== 'failing' && state !== 'full')) return false

@@ -17,8 +17,9 @@ const unconfirmedPrefix = 'unconfirmed/'
 
 export class Orphans {
   readonly #deps: Context
-  /** Keys held at the end of a long absence whose record has not been found since. `#stored` is this set as on disk. */
+  /** Keys held at the end of a long absence whose record has not been found since. */
   readonly #unconfirmed: Set<string>
+  /** `#unconfirmed` as it is on disk. */
   #stored: ReadonlySet<string>
   /** The unconfirmed keys whose record this process has found missing. */
   readonly #orphans = new Set<string>()
@@ -64,7 +65,7 @@ export class Orphans {
       return pin ? [{ key, pin }] : []
     })
     return Array.from(Map.groupBy(copies, idOf), ([id, parts]) => {
-      // The own copy of a large pin has the same blocks as its groups.
+      // If a large pin has an own copy, take the size from that alone, since its groups have the same blocks.
       const whole = parts.find(({ key }) => !isGroupKey(key))
       return {
         id,
@@ -76,7 +77,7 @@ export class Orphans {
     })
   }
 
-  /** Stores the unconfirmed keys, together with the time that ends the absence. */
+  /** Stores the unconfirmed keys. When due, the same write updates `#seenMs`, which ends an absence. */
   async store(): Promise<void> {
     const { clock, holdings, presence, table } = this.#deps
     for (const key of this.#unconfirmed) if (!holdings.get(key) && !holdings.ownPin(key)) this.settle(key)

@@ -51,12 +51,15 @@ export class Reconciler extends WakeableWorker {
   readonly handover: Handover
   readonly orphans: Orphans
   readonly #deps: ReconcilerDeps
-  /** By key, the checks for the next step, and those that are repeated after `pinTimes.proofRetryMs`. */
+  /** By key, the checks for the next step. */
   #due = new Map<string, Check>()
+  /** By key, the checks that are repeated after `pinTimes.proofRetryMs`. */
   readonly #retries = new Map<string, Check>()
-  /** Monotonic times: of the last retries, the last periodic check, and a loss of members that is not handled yet. */
+  /** Monotonic time when `#retries` were last queued. */
   #retriedAtMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time of the last periodic check. */
   #checkedAtMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time when a member was last lost. Undefined once the resulting check has begun. */
   #lossAtMs: number | undefined
   #unregistered = 0
 
@@ -149,7 +152,8 @@ export class Reconciler extends WakeableWorker {
   }
 
   /**
-   * Checks of all own and all unconfirmed copies, and of the replicas that no coordinator has asked for since a time.
+   * Builds checks for the replicas that no coordinator has asked for since `sinceMs`, and for all own copies and
+   * unconfirmed keys.
    */
   #unaskedSince(sinceMs: number): Check[] {
     const { holdings } = this.#deps
@@ -207,7 +211,7 @@ export class Reconciler extends WakeableWorker {
   async #check(check: Check, report: CoordinatorReport | undefined, { signal }: Abortable): Promise<void> {
     const { holdings, holder, records } = this.#deps
     const { key } = check
-    // Read before the record: a copy that is newer than the record must not be judged by it.
+    // Note the local copies before reading the record, so that a copy made later is not judged by an outdated record.
     const copies = this.#copiesOf(key)
     const reported = report && decodePinOf(key, report.pin)
     if (reported && copies.replica) await holdings.noteRecord(copies.replica, reported)
@@ -226,11 +230,11 @@ export class Reconciler extends WakeableWorker {
     if (decision.action === 'publish')
       await records.put(key, encodePin(decision.pin), { context: record.context, signal })
     if (decision.action !== 'release') return
-    // Without a record to prove, this copy's requests have ended, or the root stays with the other local copy.
+    // Without `provenFor`, no audit is needed: the copy is no longer wanted, or the other local copy keeps the root.
     const reason = decision.provenFor
       ? await reasonToRelease(this.#deps, decision.provenFor, report, { signal })
       : ended
-    // The decision may have relied on the other local copy, which can go at any time.
+    // A release without an audit may rely on the other local copy. If a copy has gone meanwhile, check again later.
     const isOtherGone = (copies.own && !holdings.ownPin(key)) || (copies.replica && !holdings.has(copies.replica))
     if (reason && (decision.provenFor || !isOtherGone)) await this.#release(check, copies, decision, reason)
     else this.#retry(check)
@@ -240,7 +244,7 @@ export class Reconciler extends WakeableWorker {
     const { records, clock, log } = this.#deps
     const { key, ruling } = check
     const wasAway = this.orphans.unconfirmed.has(key)
-    // A copy that was released during the read must not be published again.
+    // Look up the copies again: one that was released while the record was being read must not be published.
     const decision = decideWithoutRecord(this.#copiesOf(key), record, { wasAway, ruling })
     if (decision.action === 'orphan') this.orphans.add(key)
     if (decision.action === 'release')

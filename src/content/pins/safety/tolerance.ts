@@ -21,6 +21,6 @@ export function spreadOf(parts: Parts, domainOf: (peer: PeerId) => string = Stri
 /** How many machines, disks or zones may be lost together in the worst case. Undefined if some part has no copy. */
 export function toleranceOf(parts: Parts, zoneOf: ZoneOf): Tolerance | undefined {
   const machines = spreadOf(parts) - 1
-  // A copy is spread over the disks of its machine, so the loss of any one of them can break it.
+  // `disks` equals `machines`: a copy is spread over all disks of its machine, so losing any one can break it.
   return machines < 0 ? undefined : { machines, disks: machines, zones: spreadOf(parts, zoneOf) - 1 }
 }

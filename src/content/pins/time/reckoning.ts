@@ -57,8 +57,8 @@ export function compared(
   const zeros = new Map(before.members)
   const theirs = readings.flatMap(([peer, ms]) => (zeros.has(peer) ? [ms - before.elapsedMs - zeros.get(peer)!] : []))
   const gaps = [unprovenMs(before, wallMs), ...theirs]
-  // A power cut can set all clocks of a house back, and they are then corrected together. That looks just like a
-  // confirmed gap.
+  // Do not count a gap that seems to correct a clock that was set back. A power cut can set back all clocks of a house,
+  // and when they are corrected together they would confirm each other's gap.
   const { setBackMs: backMs = 0 } = before
   const isCorrection = backMs > 0 && gaps[0]! >= backMs / 2
   const setBackMs = isCorrection ? Math.max(0, backMs - gaps[0]!) : backMs
@@ -70,7 +70,7 @@ export function compared(
   return unprovenMs(after, wallMs) > 0 ? { ...withLow(after, after.zeroMs), zeroMs: wallMs - elapsedMs } : after
 }
 
-/** Whatever this machine stamped with an earlier time than the result was stamped at least `periodMs` ago. */
+/** A cutoff for timestamps: anything that this machine stamped with an earlier time is at least `periodMs` old. */
 export function expiredBeforeMs({ elapsedMs, zeroMs, lows }: Reckoning, periodMs: number, wallMs: number): number {
   const lowMs = lows.find(([untilMs]) => untilMs > elapsedMs - periodMs)?.[1] ?? zeroMs
   return Math.min(wallMs, elapsedMs + Math.min(lowMs, zeroMs)) - periodMs
@@ -84,8 +84,8 @@ function withLow(reckoning: Reckoning, zeroMs: number): Reckoning {
 }
 
 /**
- * Joins the two adjacent entries that are closest for their age. The lower zero then counts for longer, which only
- * delays expiry.
+ * Shortens `lows` by joining the two adjacent entries that span the least time relative to their age. The lower zero
+ * then applies to the whole span, which can only delay expiry.
  */
 function merged(lows: Reckoning['lows']): Reckoning['lows'] {
   const nowMs = lows.at(-1)![0]
