@@ -49,11 +49,13 @@ export const folderLimits = {
   checkpointMs: 120_000,
   checkpointBytes: 8 * 1024 * 1024,
   /**
-   * A withheld head is published once it is unchanged for this long, or a machine that goes to sleep would seem behind.
+   * A withheld head is published once it has been unchanged for this long. Otherwise a machine that goes to sleep would
+   * seem to be behind.
    */
   headQuietMs: 10_000,
-  /** How long a listing or a shutdown waits for a checkpoint (well within a call's timeout), and how often it polls. */
+  /** How long a listing or a shutdown waits for a checkpoint (well within a call's timeout). */
   checkpointWaitMs: 2_000,
+  /** The polling interval during `checkpointWaitMs`. */
   checkpointPollMs: 50,
   /**
    * After this much of `checkpointWaitMs`, a receiver adds a private folder's pushed edits to the groups in place of
@@ -70,8 +72,9 @@ export const folderLimits = {
   copiesPollMs: 250,
   /** A write that waits for copies gives up when none has been in progress for this long. */
   copiesStalledMs: 15_000,
-  /** How long a locked state may take to reach a holder, and how long a command waits for its lock to be announced. */
+  /** How long a locked state may take to reach a holder. */
   lockedStateLagMs: 60_000,
+  /** How long a command waits for its lock to be announced. */
   lockAnnouncedMs: 15_000,
   /** The most locked states in a listing. */
   lockedStatesListed: 10_000,

@@ -31,19 +31,25 @@ export const diskLimits = {
    * 2 % of a core.
    */
   scanPauseFactor: 100,
-  /** A scan that ends within this time runs alone: it recognizes more renames when it sees all changes together. */
+  /**
+   * For this long, a scan does not yield to the watcher's changes, because it recognizes more renames when it sees all
+   * changes together.
+   */
   scanAloneMs: 1_000,
   /** A scan that exceeds `scanAloneMs` yields to the watcher's changes this often. */
   scanSliceMs: 100,
   /** How often a scan checks whether all directories are watched yet. */
   watcherPollMs: 10,
-  /** A first scan that has reported more changes than this blocks the puller, which would compare the whole folder repeatedly. */
+  /**
+   * A first scan that has reported more changes than this blocks the puller, which would otherwise compare the whole
+   * folder repeatedly.
+   */
   earlyEditsMax: 4_000,
   /** Recently written directories that are recorded by name, so that a start checks only those for lost writes. */
   recentDirectoriesMax: 100,
   /** Directories whose change times are recorded. One is enough to detect a rollback. */
   directoryTimesKept: 8,
-  /** Times on one disk count as different beyond this, which allows for small corrections of the clock. */
+  /** Two times on one disk must be further apart than this to count as different, since the clock may be corrected. */
   timesApartMs: 250,
   /** The largest selection that is recorded in an extended attribute, which must fit into one block of ext4. */
   noteBytesMax: 3_000,

@@ -70,7 +70,7 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
   const goTo = (step: Relocation['step']): Promise<void> => table.write([setRelocation(id, { ...relocation, step })])
   if (isAt('save')) await saveIndex({ table, index }, id, shared.folderId).then(() => goTo('clear'))
   if (isAt('clear')) await index.clear().then(() => goTo('move'))
-  // The move has failed, and the folder is opened where it was.
+  // If the folder is opened at a path other than the target, the move has failed, so delete its record.
   if (relocation.to !== path) return await table.write([setRelocation(id, undefined)])
   if (!isAt('move')) return
   const { from, to, way } = relocation

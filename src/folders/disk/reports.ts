@@ -43,7 +43,8 @@ export class Reports {
 
   note({ path, losses }: IndexEntry): void {
     this.#losses.delete(path)
-    // Some trees consist of hard links, whose warnings must not crowd out rarer ones.
+    // Warnings about hard links alone may fill only half the list. Some trees consist of hard links, and their warnings
+    // would crowd out rarer ones.
     const most = diskLimits.problemsShown / (losses?.every((loss) => loss === 'hard links') ? 2 : 1)
     if (losses?.length && this.#losses.size < most) this.#losses.set(path, losses)
   }

@@ -144,8 +144,8 @@ export class Storage {
   }
 
   /**
-   * Requests a repair after a block was lost. The store restores blocks that have a location, but small files have
-   * none.
+   * Requests a repair after a block was lost, unless the folder is lean. The store itself restores blocks that have a
+   * recorded location, but the blocks of small files have none.
    */
   noteLoss(): void {
     this.#needsRepair ||= !this.isLean
@@ -206,8 +206,8 @@ export class Storage {
   }
 
   /**
-   * True if a file's locations should be recorded. Small files get them only in lean mode, since they cost as much as a
-   * copy.
+   * True if a file's locations should be recorded. Small files get them only in lean mode, since a location costs as
+   * much as a copy of such a file.
    */
   #isWorthLocating({ cid, sizeBytes }: Stored): boolean {
     return cid !== undefined && sizeBytes > (this.isLean ? 0 : limits.inlineBytesMax)
@@ -219,7 +219,7 @@ export class Storage {
     return store.references.hasFile(stored.place) && (stored.cid!.code === codecs.raw || store.has(stored.cid!))
   }
 
-  /** The leaves whose bytes are those of the file; undefined if an inner node is missing. */
+  /** The file's raw leaves, which can be read directly from the file; undefined if an inner node is missing. */
   async #leavesOf({ cid, sizeBytes }: Stored): Promise<ReferencedFile['blocks'] | undefined> {
     if (cid!.code === codecs.raw) return [{ cid: cid!, offset: 0, length: sizeBytes }]
     const leaves = await Array.fromAsync(leavesOf(this.#deps.store, cid!, { skipRaw: true })).catch(() => undefined)

@@ -47,7 +47,7 @@ class Plan implements Repair {
       const id = await this.#repository.target(copy)
       isResolved = !id || this.#addConflictRef(role === 'HEAD' ? 'refs/heads/detached' : original, id, copy)
     } else if (role.startsWith('logs/')) {
-      // Older stashes are reachable only through a reflog.
+      // Keep the losing reflog under a name that git accepts, since older stashes are reachable only through a reflog.
       const path = conflictRefName(original, copy.machine, sha256Text(copy.item.cid.toString(), 'hex'))
       isResolved = this.#add({ path, before: undefined, now: copy.item })
       if (isResolved && role === 'logs/refs/stash') await this.#keepStash(copy)
@@ -69,8 +69,8 @@ class Plan implements Repair {
   }
 
   /**
-   * Writes the refs that only the losing `packed-refs` has as loose refs. False if that file must stay an ordinary
-   * conflict.
+   * Writes loose refs or conflict refs for the refs that differ in the losing `packed-refs`, except outdated ones.
+   * Returns false if the conflict copy must stay, because a file is too large or a ref name is not a usable path.
    */
   async #unpack(copy: GitFile): Promise<boolean> {
     const repository = this.#repository

@@ -32,7 +32,8 @@ export class GitRepairer implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { nodes, state } = this.#state
     const changedSince = (before?: Directory) => Array.fromAsync(changedRepositories(nodes, before, state.top))
-    // A single writer has no conflicts. Garbage collection may have deleted the state that was checked last.
+    // Skip a folder with a single writer, which has no conflicts. If the comparison fails, check all repositories:
+    // garbage collection may have deleted the state that was checked last.
     const changed = state.vector.size < 2 ? [] : await changedSince(this.#checked).catch(() => changedSince())
     const failures: unknown[] = []
     for (const [prefix, directory] of changed) {

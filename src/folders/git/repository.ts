@@ -25,8 +25,8 @@ export interface RepositoryDeps {
 }
 
 /**
- * Git directories that differ between two states, with their path prefixes. They are recognized by their entries, since
- * those of bare repositories and submodules are not named `.git`.
+ * Yields the git directories that differ between two states, with their path prefixes. They are recognized by their
+ * entries, since in bare repositories and submodules the git directory is not named `.git`.
  */
 export async function* changedRepositories(
   nodes: Nodes,

@@ -119,8 +119,8 @@ export class HeadPublisher extends WakeableWorker {
   /** Publishes a withheld head now. Never throws; after a failure, the worker retries. */
   async #publishWithheld(): Promise<void> {
     const { replication, state, isKnown } = this.#folder
-    // The previous process may have exited while withholding a head. `#noted` is empty for a view (a folder opened
-    // only for reading), which never runs this worker and has no head.
+    // Treat this run's first head as withheld, since the previous process may have exited while withholding it. The
+    // test of `#noted` excludes views (folders opened only for reading), which never run this worker and have no head.
     const isFirst = this.#noted !== '' && this.#published === '' && state.cid !== undefined && isKnown === true
     const isWithheld = this.#withheldSinceMs !== undefined || replication.pushes.delaysHead
     if (!isFirst && !isWithheld && !this.#hasGroupedNews) return
@@ -150,7 +150,8 @@ export class HeadPublisher extends WakeableWorker {
       this.#deps.onNews?.()
     }
     this.#noted = now
-    // Each step of the disk's workers wakes this one, but writes and scans go on between steps.
+    // Poll more often while the disk is busy. Each step of the disk's workers wakes this worker, but writes and scans
+    // also make progress between steps.
     const isQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
     const pollMs = isQuiet ? folderLimits.rootMs : folderLimits.echoMs
     // Reveal nothing to a cluster that does not know the folder.

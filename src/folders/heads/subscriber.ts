@@ -68,7 +68,10 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #ids: ReadonlySet<string>
   /** By machine, the last state that was merged. */
   readonly #joined = new Map<PeerId, string>()
-  /** By machine, the last state that `catchUp` could not get. Only the worker tries it again while the machine is away. */
+  /**
+   * By machine, the last state that `catchUp` could not fetch. While that machine is offline, `catchUp` leaves retries
+   * to the worker, unless the folder has no state here yet.
+   */
   readonly #unavailable = new Map<PeerId, string>()
   /** By former member, the monotonic time at which its state is looked for again. */
   readonly #formerDueMs = new Map<PeerId, number>()
@@ -130,7 +133,7 @@ export class HeadSubscriber extends WakeableWorker {
       }
     this.isOwnHeadWrong =
       !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
-    // A machine whose head was not listed may be unreachable and still have the folder open.
+    // Drop a head that was not listed only if its machine has closed the folder. It may just be unreachable.
     for (const peer of silent)
       for (const id of this.#ids)
         if (await records.hasClosed(id, peer, { signal })) this.recordHead(peer, undefined, wake)
@@ -232,7 +235,7 @@ export class HeadSubscriber extends WakeableWorker {
     return this.#deps.membership.member(peer)?.liveness !== 'alive'
   }
 
-  /** The mergeable heads, those of online machines first. */
+  /** The mergeable heads, with online machines first. */
   #headsInOrder(): Head[] {
     return mergeable(this.#heads.values()).sort((a, b) => Number(this.#isAway(a.peer)) - Number(this.#isAway(b.peer)))
   }
@@ -248,7 +251,7 @@ export class HeadSubscriber extends WakeableWorker {
     const isExpected =
       this.#folder.others.length > 0 || (await this.#deps.records.kept(this.#ids, { signal })).length > 0
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
-    // Reading heads wakes this worker, so reading them again at once would never end.
+    // List the heads again only if none is known. Each listed head wakes this worker, which would then loop forever.
     this.#isAskDue ||= this.#heads.size === 0
     this.#keptAtMs = Number.NEGATIVE_INFINITY
     return { next: 'later', delayMs: isExpected ? folderLimits.retryMs : folderLimits.firstStateMs }
@@ -274,7 +277,8 @@ export class HeadSubscriber extends WakeableWorker {
       (isCalm() ? mayHaveMissed && sinceMs >= folderLimits.headsEveryMs : sinceMs >= folderLimits.retryMs)
     ) {
       this.#isAskDue = false
-      // A step that woke its own worker and then failed would be repeated without a pause.
+      // Wake this worker only after the listing has succeeded. A step that woke its own worker and then failed would be
+      // repeated without a pause.
       let hasReceivedHead = false
       const onHead = (): void => {
         hasReceivedHead = true
@@ -287,7 +291,7 @@ export class HeadSubscriber extends WakeableWorker {
     }
     this.#failure = undefined
     for (const { peer, root, machine } of this.#headsInOrder()) {
-      // The search for an absent machine's state is slow, and the first scan need not wait for it.
+      // Let the first scan begin now, instead of after the slow search for an offline machine's state.
       if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
       if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
@@ -321,17 +325,19 @@ export class HeadSubscriber extends WakeableWorker {
     const { membership } = this.#deps
     const others = membership.view().members.filter(({ peer }) => peer !== membership.self)
     const isComplete = others.length > 0 && !others.some(({ peer }) => this.#isAway(peer))
-    // A state of a private folder cannot be merged before it is grouped, and may have edits that this machine has pushed.
+    // An ungrouped state of a private folder counts as unmerged. It cannot be merged until it is added to the groups,
+    // and may contain edits that this machine has pushed.
     const hasUngrouped = this.#folder.others.some(isUngrouped)
     return isComplete && !hasUngrouped && !this.#failure && this.#earlier.areMerged
   }
 
-  /** The holders' states, if an absent writer's newest state is unavailable. */
+  /** The states that the holders keep. Empty unless an offline machine's newest state is still unmerged. */
   async #heldStates(signal: AbortSignal): Promise<CID[]> {
     const { state, replication } = this.#folder
     const heads = this.#headsInOrder()
     const isMissed = heads.some(({ peer, root }) => this.#isAway(peer) && this.#joined.get(peer) !== `${root}`)
-    // As in a restore from a kit, an unsigned state is better than none.
+    // If there is no state here and all writers have left, accept the holders' states even if they are not trusted. As
+    // in a restore from a recovery kit, an unsigned state is better than none.
     const isLastResort = !state.cid && heads.every(({ peer }) => this.#hasLeft(peer))
     if (!isMissed || !(this.#deps.records.trustsGroups || isLastResort)) return []
     return (await replication.set.heldStates({ signal }).catch(() => void signal.throwIfAborted())) ?? []
@@ -340,7 +346,7 @@ export class HeadSubscriber extends WakeableWorker {
   /** Merges the states that members keep. They survive when a writer is lost or all machines have closed the folder. */
   async #joinKept(signal: AbortSignal): Promise<void> {
     const { records, clock, log } = this.#deps
-    // Each unavailable state costs a full search, which delays new heads.
+    // Limit how often this runs: each unavailable state costs a full search, which delays merging new heads.
     if (clock.monotonicMs() - this.#keptAtMs < folderLimits.headsEveryMs) return
     for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
       await this.#join(root, signal).catch((error: unknown) => {

@@ -18,7 +18,8 @@ export type Ignores = (path: string, isFolder: boolean) => boolean
 /** True for paths that are excluded regardless of the ignore rules. */
 export function isNeverShared(path: string): boolean {
   if (isGitTransient(path) || deletedButOpen.test(path) || ofThisMachine.test(path)) return true
-  // An uploaded file with such a name would be cleaned up as a leftover, and then be reported as deleted.
+  // Exclude the names of potluck's temporary files. An uploaded file with such a name would be cleaned up as a
+  // leftover, and then be reported as deleted.
   return path.includes('.potluck-') && path.split('/').some(isTemporary)
 }
 

@@ -1,5 +1,6 @@
-// Parses an ignore file. The syntax is that of .gitignore, but a pattern that silently matches nothing would share private files,
-// so common slips also match what they evidently mean, and malformed patterns are errors. Pure.
+// Parses an ignore file, which has the syntax of .gitignore. A pattern that silently matches nothing would share
+// private files. So a pattern with a common mistake also matches what its author evidently meant, and a malformed one
+// is an error. Pure.
 import ignore from 'ignore'
 import { decodeLines, type TextLine } from '../../base/text-file.ts'
 
@@ -10,7 +11,7 @@ export const ruleFileNames: readonly string[] = ['.potluckignore', '.potluckigno
 export function parseRules(bytes: Uint8Array): string {
   const lines = decodeLines(bytes)
   const patterns = lines.flatMap((line, index) => {
-    // The usual pattern for the icon files of macOS has a carriage return in brackets.
+    // Rejoin the usual pattern for macOS icon files. The carriage return in its brackets has split it into two lines.
     if (line.text.endsWith('Icon[') && lines[index + 1]?.text === ']') return [`${line.text.slice(0, -1)}[\r]`]
     if (/^\s*(#|$)/.test(line.text)) return []
     const fault = faultOf(line.text)

@@ -104,7 +104,7 @@ export class LockedFolder implements BlockReader {
       const newest = await this.#firstReadable(some.filter(({ seenMs }) => seenMs <= cutMs).reverse())
       if (newest) found.push(newest)
     }
-    // The last writes before `cutMs` may have arrived shortly after it.
+    // Also consider states that arrived shortly after `cutMs`, since they may contain the last writes from before it.
     const changedMs = ({ state }: Seen): number => state.top?.latestMs ?? 0
     for (const one of this.states.filter(({ seenMs }) => seenMs > cutMs && seenMs <= cutMs + lagMs)) {
       const next = await this.read(one)
@@ -126,7 +126,8 @@ export class LockedFolder implements BlockReader {
     names: readonly string[],
     how: Pick<Restoring, 'allows'> & { atMs: number },
   ): Promise<Directory | undefined> {
-    // A purge or expiry takes the time of a deletion out of `latestMs`, while the bucket tree still has the version.
+    // Do not rely on `latestMs` if there is a bucket tree. A purge or expiry removes the time of a deletion from
+    // `latestMs`, although the bucket tree still has the deleted version.
     const isUnchanged = !state.bucket && (state.top?.latestMs ?? 0) <= how.atMs
     if (seenMs <= how.atMs || isUnchanged) return state.top
     const restoring = { ...how, omitsUnknown: true, nowMs: seenMs, writer: 'locked' }

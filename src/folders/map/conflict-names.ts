@@ -41,7 +41,7 @@ export function mayBeCopyName(name: string): boolean {
   return name.includes(copyMark)
 }
 
-/** Names of the rows that could have a conflict copy of this name, unless it was shortened. */
+/** The original names from which this conflict copy's name may have been made. Assumes that it was not shortened. */
 export function rowsBehind(name: string): string[] {
   // The inserted text ends the name or precedes its extension.
   const ends = [name.length, name.lastIndexOf('.')].filter((end) => name[end - 1] === ')')

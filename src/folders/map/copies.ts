@@ -19,7 +19,7 @@ const lastLists = new WeakMap<Nodes, { top: Directory; most: number; copies: rea
 /** The conflict copies, sorted by path. If there are more than `most`, it is unspecified which are returned. */
 export async function conflictCopiesIn(nodes: Nodes, top: Directory, most: number): Promise<ConflictCopy[]> {
   const last = lastLists.get(nodes)
-  // Garbage collection may have deleted the earlier state.
+  // Search again if the comparison fails, since garbage collection may have deleted the earlier state.
   const isValid = last?.most === most && !(await mayDiffer(nodes, last.top, top).catch(() => true))
   const copies = isValid
     ? last.copies

@@ -51,7 +51,10 @@ export class DirectoryUpdate {
   #added = emptySummary
   /** Changes to the UnixFS directory. */
   readonly #links = new Map<string, PackedLink | undefined>()
-  /** True once a size was too large to be exact, so that nothing can be subtracted from it. */
+  /**
+   * True once the total size has been capped at the largest safe integer. Subtracting from it would then be wrong, so
+   * the totals must be recomputed from all rows.
+   */
   #isSaturated = false
 
   constructor(deps: UpdateDeps, directory: Directory | undefined) {
@@ -115,7 +118,8 @@ export class DirectoryUpdate {
     const deps = { profile: profiles[form], reader: { get: (cid: CID) => nodes.getLocal(cid) }, writer: nodes }
     if (!this.#original) return await putDirectory(deps, [...this.#links.values()].filter(isDefined))
     if (this.#isSaturated || (await nodes.count(names)) <= mapLimits.rebuiltRowsMax) return undefined
-    // A block of the old UnixFS directory may be lost or corrupt. Any other error will recur in the rebuild.
+    // Fall back to a rebuild on any error, since a block of the old UnixFS directory may be lost or corrupt. An error
+    // with another cause will recur in the rebuild.
     return await changeDirectoryLinks(deps, this.#original.unixfsRoot, this.#links).catch(() => undefined)
   }
 }
@@ -152,7 +156,7 @@ function addTotals(totals: Totals, rows: readonly NamedRow[], sign: 1 | -1): Tot
       const isFolder = item.type === 'folder'
       items += sign * (1 + (below?.items ?? 0))
       files += sign * ((isFolder ? 0 : 1) + (below?.files ?? 0))
-      // Other machines may claim any size, and a sum that is not a safe integer could not be decoded.
+      // Cap the sum: other machines may claim any size, and a number that is not a safe integer could not be decoded.
       bytes = Math.min(bytes + sign * ((isFolder ? 0 : item.sizeBytes) + (below?.bytes ?? 0)), Number.MAX_SAFE_INTEGER)
       if (index > 0) odd += sign
     }

@@ -22,8 +22,8 @@ export interface Author {
   /** Recognizes this disk's own writes, also under earlier writer IDs. Default: all writes by `writer`. */
   disk?: { isFromDisk(dot: Dot): boolean } | undefined
   /**
-   * True if the edits only move stranded entries (stranded.ts), so an entry that remains at a name keeps it and does
-   * not become a conflict copy.
+   * True if the edits only move stranded entries (stranded.ts). When one is moved away from a name, a conflicting entry
+   * there then takes over that name, instead of being kept as a conflict copy.
    */
   isMover?: boolean | undefined
 }
@@ -186,7 +186,7 @@ class Editing {
     const row = rows.get(name)!
     if (!hasConflict(row)) return
     const gone = writtenSince([row], dots, this.#author)
-    // A directory may have no entry of its own, and exist only because it has contents.
+    // Check `below` too: a deleted directory may have no entry of its own, and exist only because it has contents.
     if (gone.size > 0 || row.below?.items) this.#giveNames(rows, name, gone.union(deleted))
   }
 
@@ -211,8 +211,8 @@ class Editing {
     for (const shown of shownOf([name, row], isTakenByOtherRow(rows, name))) {
       const others = shown.entries.filter(isOther)
       const [latest] = others
-      // Content that holds the name now arrived after this disk was written. It stays, and CID order picks the winner
-      // again.
+      // Leave content that is shown under the row's own name. It arrived after this disk was written, so it stays in
+      // the row, where the order of the CIDs decides which content gets the name.
       if (!latest || shown.name === name) continue
       const dot = this.#next()
       this.#end(rows, [name], new Set(others.map((entry) => keyOfDot(entry.dot))), dot)
@@ -235,7 +235,7 @@ class Editing {
   }
 }
 
-/** The names that the conflict copies of these rows would get, as far as their rows have not been read. */
+/** The names that the conflict copies of these rows would get, except names that are already loaded into `rows`. */
 function unknownCopyNames(rows: Rows, names: readonly string[]): string[] {
   return names
     .filter((name) => hasConflict(rows.get(name)!))
@@ -249,9 +249,9 @@ function isTakenByOtherRow(rows: Rows, name: string): (other: string) => boolean
 }
 
 /**
- * The dots that an edit replaces: those of `dots` that are still live, or the writes by which this disk itself
- * replaced them, since after a crash it may not have recorded the tag of its last edit. A conflict copy that has moved
- * to its own row meanwhile counts as the same write.
+ * The live dots that an edit of `dots` replaces. If this disk has itself replaced one of `dots`, its later write counts
+ * instead, since a crash may have kept it from recording the new tag. Likewise, if a conflict copy has moved to its own
+ * row meanwhile, its new dot counts.
  */
 function writtenSince(rows: readonly Row[], dots: ReadonlySet<string>, { writer, disk }: Author): Set<string> {
   const isOwn = (dot: Dot): boolean => disk?.isFromDisk(dot) ?? dot.writer === writer

@@ -67,7 +67,8 @@ export function addEntry(row: Row, entry: Entry): Row {
 
 /** The row without its versions. Other machines drop those versions when they join this row. */
 export function purge(row: Row, form: Form): Row {
-  // A writer's dots reach every machine in order, so its earlier ones in this row have ended too, unless they are live here.
+  // A dot can also purge all earlier dots of its writer, unless one of them is live in this row. A writer's dots reach
+  // every machine in order, so the earlier ones that are not live must have ended.
   const isRange = ({ writer, count }: Dot) =>
     form >= 2 && !row.live.some(({ dot }) => dot.writer === writer && dot.count <= count)
   const all = [...row.purged, ...row.past.map(({ dot }) => dot)]
@@ -102,9 +103,9 @@ function isInRange(ranges: Vector, dot: Dot): boolean {
 export const unknownForgottenMs = 1
 
 /**
- * The row without the versions that ended before `beforeMs`. `isKnown`: the machine that chose the cutoff had seen
- * this write. A version that an unseen write ended has not had its retention period, whatever its date, so it is kept,
- * with its end moved to the cutoff.
+ * The row without the versions that ended before `beforeMs`. `isKnown` tells whether the machine that chose this cutoff
+ * had seen the write that ended a version. If not, the version has not had its retention period, whatever its date. It
+ * is then kept, with its end time set to the cutoff.
  */
 export function forget(row: Row, beforeMs: number, isKnown: (by: Dot) => boolean = () => true): Row {
   if (row.past.every(({ untilMs }) => untilMs >= beforeMs)) return row

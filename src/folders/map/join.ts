@@ -25,7 +25,7 @@ interface JoinDeps extends DirectoriesDeps {
 export async function joinStates(deps: JoinDeps, one: State, other: State): Promise<State> {
   const forgottenMs = Math.max(one.forgottenMs, other.forgottenMs)
   const form = Math.max(one.form, other.form) as Form
-  // Only rows are taken from `other`, so its form does not show in the result.
+  // Only `one` needs upgrading. The join takes only rows from `other`, so its form does not affect the result.
   const isKnown = (by: Dot): boolean => !deps.onArrival || (hasSeen(one.vector, by) && hasSeen(other.vector, by))
   const own = await forgetVersions(deps, await upgradeState(deps, one, form), forgottenMs, isKnown)
   const isAhead = includes(one, other) && !includes(other, one) && oldestEndMs(own) >= forgottenMs

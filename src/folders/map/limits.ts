@@ -28,13 +28,16 @@ export const mapLimits = {
   summariesCached: 30_000,
   /** Directories whose conflicts with long names are cached. */
   longConflictListsCached: 16,
-  /** Rows that are read only to order changes with equal times by path. One scan can give thousands of files the same time. */
+  /**
+   * The most rows that are read just to break ties, by path, between changes with equal times. One scan can give
+   * thousands of files the same time.
+   */
   tiedRowsMax: 200,
   /** Renames of one file that a query follows. Each rename needs a search of the map. */
   renamesFollowedMax: 100,
   /**
-   * Clock skew allowed in the search for a rename. A version ends no earlier than it began, so one written by a fast
-   * clock ends later than the rename that ended it.
+   * The clock skew that the search for a rename allows. A version's end time is never before its start time. So if a
+   * clock that was ahead dated its start, its end is dated later than the rename that ended it.
    */
   renameSkewMs: 60_000,
   /** Format: the maximum length of a snapshot's label, and the number of hexadecimal digits in its ID. */

@@ -18,8 +18,8 @@ export interface Stay {
 }
 
 /**
- * The stay at the path itself if it has a row, then the stays under earlier names, latest first. Renames up to
- * `sinceMs` are not followed.
+ * The stays of a file or directory, latest first: at `path` if that has a row, then under its earlier names. Only
+ * renames after `sinceMs` are followed.
  */
 export async function lineageOf(nodes: Nodes, top: Directory | undefined, path: string, sinceMs = -1): Promise<Stay[]> {
   const row = (await rowsAt(nodes, top, [path])).get(path)
@@ -69,7 +69,7 @@ export async function formerPath(
   atMs: number,
 ): Promise<readonly string[]> {
   const stays = names.length === 0 ? [] : await lineageOf(nodes, top, names.join('/'), atMs)
-  // A directory may have had no entry of its own, and existed only because it had contents.
+  // Fall back to the earliest stay with contents, since a directory may have had no entry of its own.
   const stay = stays.find(({ row }) => entriesAt(row, atMs).length > 0) ?? stays.findLast(({ row }) => row.below)
   return stay?.path.split('/') ?? names
 }

@@ -7,7 +7,7 @@ export class NodeCache<V extends { weight: number }> {
   readonly #kept: Lru<string, V>
   /** The last few nodes, which a pass reads several times in a row. */
   readonly #recent: Lru<string, V>
-  /** The weights of nodes that were not kept. */
+  /** The weights of nodes that were recently denied a place in `#kept`. Such a node gets one if it is set again. */
   readonly #passed: Lru<string, number>
   #isFull = false
 

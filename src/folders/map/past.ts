@@ -25,7 +25,7 @@ export interface PastQuery {
   forgottenMs: number
   /** Versions that ended before this time may be gone. */
   completeSinceMs: number
-  /** The user has named this very file, so a likely version may replace the present one. */
+  /** True if the user has asked for this particular file, so that even an uncertain version may replace its content. */
   isNamed: boolean
 }
 
@@ -38,7 +38,7 @@ export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
     )
   const undated = row.past.find((one) => one.atMs <= atMs && endsTooEarly(one, successors, asking) && standsAt(one))
   const standing = entriesAt(row, atMs).filter(standsAt)
-  // A write by a slow clock is dated earlier than the versions that it replaced.
+  // Drop an entry if a version that it replaced was still current then. A clock that was behind has dated it too early.
   const isBackdated = (entry: Entry): boolean => standing.some((other) => laterOf(other, successors).includes(entry))
   const dated = standing.length > 1 ? standing.filter((entry) => !isBackdated(entry)) : standing
   if (undated && dated.every((entry) => entry.atMs < undated.atMs))
@@ -57,7 +57,8 @@ export function pastAt(row: Row, atMs: number, asking: PastQuery): Past {
 }
 
 /**
- * The versions that the last change replaced or deleted, by the order of writes, not their times. Empty if not kept.
+ * The versions that the last change replaced or deleted; empty if they are no longer kept. The last change is found by
+ * the order of writes, not by their times.
  */
 export function beforeLastChange({ live, past }: Row): Version[] {
   const dotsOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ dot }) => keyOfDot(dot)))
@@ -71,9 +72,9 @@ export function beforeLastChange({ live, past }: Row): Version[] {
 const listedStepMs = 1_000
 
 /**
- * Chooses which of several conflicting contents a restore of that single file brings back: the version written at
- * `atMs` or in the second before, or else the one that had the file's name. An unresolved conflict stays if the file
- * already has that content.
+ * Chooses what the restore of a single file brings back if its entries at that time (`then`) were in conflict. That is
+ * the latest of them if it was written at `atMs` or in the second before, and otherwise the one that had the file's
+ * name. If the conflict still exists and the chosen content already has the name, all entries are kept.
  */
 export function chooseAmongConflicts(
   then: readonly Entry[],
@@ -84,7 +85,7 @@ export function chooseAmongConflicts(
   const isPresent = ({ item }: Pick<Entry, 'item'>): boolean =>
     present.live.some((one) => isSameContent(one.item, item))
   if (!first || !second || first.item.type === 'folder') return then
-  // If the file is as it was, its last change removed the conflict copy.
+  // If the file still has the winning content, its last change removed the conflict copy, so restore all entries.
   if (undo) return isPresent(first) ? then : first.entries
   const latestMs = Math.max(...then.map((entry) => entry.atMs))
   const isByTime = atMs !== undefined && atMs >= latestMs && atMs - latestMs <= listedStepMs
@@ -108,8 +109,8 @@ function laterOf(entry: Entry, successors: ReadonlyMap<string, Entry>): Entry[] 
 }
 
 /**
- * True if a version was ended by a machine whose clock was behind its writer's. Its end time was then raised to its
- * own start, or to the expiry cutoff.
+ * True if a version's end time is unreliable, because the machine that ended it had a clock behind that version's
+ * start. The end time was then raised to the start time, or to the expiry cutoff.
  */
 function endsTooEarly(
   { atMs, untilMs, by }: Version,

@@ -61,7 +61,8 @@ export async function putTagged(
 }
 
 /**
- * Lists a directory by name, with conflict copies that have no row last. Undefined if the path has no rows below it.
+ * The visible items of a directory, sorted by name, except that conflict copies without rows of their own come last.
+ * Undefined if the path has no rows below it.
  */
 export async function listShown(
   nodes: Nodes,

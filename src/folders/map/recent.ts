@@ -21,8 +21,8 @@ interface Unread {
 }
 
 /**
- * The `most` latest of the `known` changes and those below a place, newest first. If very many changes share the time of the last
- * result, it is unspecified which of them are returned.
+ * Merges `known` with the changes below `place`, and returns up to `most` of them, newest first. If very many changes
+ * share the time of the last result, it is unspecified which of them are returned.
  */
 export async function recentIn(nodes: Nodes, place: Place, known: Change[], most: number): Promise<Change[]> {
   /** Sorted, with the latest at the end. */

@@ -73,8 +73,8 @@ export async function linkRenames(
     if (isFolder && row.live.length === 0 && isShown(row))
       stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
     if (isFolder && versions.length === 0) {
-      // The directory had no entry of its own, and needs a version to carry the link. A version that lasted less than 2
-      // ms would be taken as the sign of a wrong clock.
+      // The directory had no entry of its own, so make a version to carry the link. Date its start 2 ms back, since a
+      // shorter version would be taken as the sign of a wrong clock.
       const own: Entry = { dot: next(), item, atMs: Math.max(0, nowMs - 2), isCopy: false }
       return endEntries(addEntry(row, own), (one) => one === own, dot, nowMs)
     }
@@ -86,7 +86,8 @@ export async function linkRenames(
       if (isOthers && !isFolder) stranded.push({ path, by: dot, atMs: nowMs, base: first })
       return row
     }
-    // Other machines may already have this as a deletion. A join keeps the later of two ends, so make this one later.
+    // Other machines may already have recorded this version as deleted. A join keeps the later of two end times, so
+    // date the rename after that deletion.
     const untilMs = isNew ? nowMs : Math.max(nowMs, first.untilMs + 1)
     const revived = { ...row, live: [...row.live, ...versions], past: row.past.filter((one) => !isEnded(one)) }
     return endEntries(revived, isEnded, dot, untilMs)

@@ -54,7 +54,7 @@ function isWithinBackup(from: string, to: string): boolean {
   return to.split('/').some((name) => !kept.has(name) && isToBackup('', name))
 }
 
-/** The new paths of those of a disk's directories that have been replaced, by their old paths. */
+/** Maps the old path to the new path for each of a disk's `directories` that has been moved and replaced. */
 export async function locateReplaced(
   nodes: Nodes,
   top: Directory | undefined,

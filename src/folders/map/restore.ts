@@ -130,8 +130,9 @@ export async function restoreState(
 }
 
 /**
- * Completes a row's answer with `kept`, the version that S3 had at the time. The row wins if it has its own answer or
- * shows that the version had ended, as after a deletion on a disk.
+ * Chooses between `own`, the answer from the row's history, and `kept`, the S3 version for that time. `kept` is used if
+ * `own` is empty or uncertain, unless the row shows that it had ended, as after a deletion on a disk. If `kept` itself
+ * had ended by `atMs`, it replaces only an answer that a commit wrote.
  */
 function completed(own: Past, { past }: Row, kept: VersionPeriod | undefined, atMs: number): Past {
   if (kept && kept.untilMs <= atMs)
@@ -163,7 +164,8 @@ function targetOf(
   if (!witness) return past
   const verified = verifiedEntriesAt(row, atMs, witness)
   if (verified.length > 0) return { entries: verified }
-  // A holder's state shows what a purge has hidden, but not what was thinned or misdated after it arrived.
+  // No verified entry means that the name did not exist, since the holder's state would reveal a purged one. It cannot
+  // reveal versions that were thinned or misdated after it arrived, so in those cases use the row's own answer.
   const isOpen = mayBeThinned(row.past, atMs) || (past.gap === 'clock' && entriesAt(row, atMs).length === 0)
   return isOpen ? past : { entries: verified }
 }
@@ -258,8 +260,8 @@ async function changeRenamed(
 }
 
 /**
- * The same as `changeBelow`, but also for all rows that differ from those of `snapshot` (a snapshot or a holder's
- * state), whatever times they claim.
+ * Like `changeBelow`, but also visits every row that differs between `directory` and `snapshot` (a snapshot or a
+ * holder's state), whatever times the row claims.
  */
 async function changeAgainstSnapshot(
   deps: UpdateDeps,
@@ -291,7 +293,10 @@ async function changeAgainstSnapshot(
   return await update.finish()
 }
 
-/** The rows of one name, or else all that differ and all that may have changed; each name once. */
+/**
+ * Yields each name once, with its rows in `directory` and `snapshot`. If `name` is given, yields only that name.
+ * Otherwise yields the names whose rows differ, and the names in nodes that pass `mayHave`.
+ */
 async function* rowsAgainstSnapshot(
   { nodes }: DirectoriesDeps,
   [directory, snapshot]: [Directory | undefined, Directory | undefined],

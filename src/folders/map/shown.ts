@@ -109,7 +109,7 @@ function freeName({ row, entries, item }: Shown, isTaken: (name: string) => bool
   // Part of the CID distinguishes copies with the same machine and time.
   const byContent = nameWith(contentKey(item).slice(0, 59).slice(-12))
   if (!isTaken(byContent)) return byContent
-  // Long names may differ only in what is cut off.
+  // As a last resort, use a hash that covers the full name, since long names may differ only in their truncated part.
   return nameWith(sha256Text(`${row}/${contentKey(item)}`, 'hex').slice(0, 12))
 }
 

@@ -29,7 +29,8 @@ export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State,
   if (!mover || includes(one, other)) return joined
   const { stranded, outdated, replaced } = await strandedBetween(deps.nodes, one, other, joined)
   const moved = await followRenames(deps, await moveAdded(deps, joined, replaced, mover), stranded, mover)
-  // Without `disk`, these deletions would also end what has just been moved into their entries' places.
+  // Count no write as this disk's own, so that each deletion ends only the entry in its tag. Otherwise it would also
+  // end an entry that has just been moved into that entry's place.
   const author = (): Author => ({ ...mover(), isMover: true, disk: { isFromDisk: () => false } })
   return outdated.length === 0 ? moved : (await editState(deps, moved, outdated, author())).state
 }
@@ -48,7 +49,10 @@ export async function editAndFollow(
   return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
 }
 
-/** Finds the paths that one state renamed or deleted while the other wrote to them. Their join no longer shows that. */
+/**
+ * Finds the paths that one state renamed or deleted while the other wrote to them. This needs both original states,
+ * since `joined` no longer shows it.
+ */
 async function strandedBetween(
   nodes: Nodes,
   one: State,
@@ -81,7 +85,10 @@ async function strandedBetween(
 
 const isAmong = (entries: readonly Entry[], { dot }: Entry): boolean => entries.some((one) => isSameDot(one.dot, dot))
 
-/** The entries that repeat a version which the editor has changed meanwhile. They would be needless conflict copies. */
+/**
+ * The renamer's entries that only duplicate a version which the editor has changed meanwhile. If they stayed, they
+ * would become needless conflict copies.
+ */
 function outdatedIn(renamer: Side, editor: Side): Entry[] {
   const isEdited = (base: Entry): boolean => {
     const version = editor.row.past.find(({ dot }) => isSameDot(dot, base.dot))
@@ -109,7 +116,8 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     if (!base?.by || !edited.by || isSameDot(base.by, edited.by)) continue
     const successor = successorOf(editor.row, edited)
     if (!successor) continue
-    // A machine that does not follow renames may have merged the two already.
+    // If the renamer has live entries here, a machine that does not follow renames may have merged the edit with the
+    // rename. Then use the write that ended `base` itself.
     const departure = departureOf(renamer.row, renamer.row.live.length > 0 ? base : lastOf(renamer.row, base))
     if (!departure) continue
     // If the editor knew of the rename, its live entries are a different file that reuses the old name.
@@ -120,14 +128,17 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
   return undefined
 }
 
-/** The state with stranded entries under their new names. One that meets other new content there becomes a conflict copy. */
+/**
+ * The state with stranded entries moved to their new names. If the content at a new name has changed too, the two
+ * contents become a conflict.
+ */
 export async function followRenames(
   deps: DirectoriesDeps,
   state: State,
   stranded: readonly Stranded[],
   mover: () => Author,
 ): Promise<State> {
-  // A file's own rename may lead into a directory that has to be moved too.
+  // Move files first, since a file's own rename may lead into a directory that has to be moved too.
   const { files = [], directories = [] } = Object.groupBy(stranded, ({ base }) => (base ? 'files' : 'directories'))
   return await moveAll(deps, await moveAll(deps, state, files, mover), directories, mover)
 }
@@ -162,9 +173,10 @@ async function moveAll(
     ([a], [b]) => b.path.length - a.path.length,
   )
   for (const [{ path, base, entries }, { path: to, found }] of deepestFirst) {
-    // Two machines could move entries between these two paths back and forth for ever.
+    // Skip a target that is itself stranded or is inside the source. Two machines could otherwise move entries between
+    // the two paths for ever.
     if (sources.has(to) || to.startsWith(`${path}/`)) continue
-    // To the user, a move to the trash is a deletion, and a concurrent edit wins over a deletion.
+    // Do not follow a move to the trash. To the user it is a deletion, and a concurrent edit wins over a deletion.
     if (isIntoTrash(path, to)) continue
     if (base && isToBackup(path, to)) continue
     const { live, below } = rows.get(path)!

@@ -22,7 +22,7 @@ export interface Witness {
 export function verifiedEntriesAt(row: Row, atMs: number, { row: seen, vector, completeMs }: Witness): Entry[] {
   const [claimed, proven] = [entriesAt(row, atMs), entriesAt(seen, atMs)]
   const added = claimed.filter((entry) => !proven.some((other) => isSameEntry(entry, other)))
-  // A conflict copy that gets a row of its own keeps the time of its write.
+  // A new conflict copy does not count as backdated: when it gets a row of its own, it keeps its original write's time.
   const isBackdated = (entry: Entry): boolean => entry.atMs < completeMs && !(entry.isCopy && proven.length === 0)
   if (added.some((entry) => hasSeen(vector, entry.dot) || isBackdated(entry))) return proven
   const hasEndedSince = (entry: Entry): boolean =>

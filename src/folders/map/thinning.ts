@@ -31,7 +31,7 @@ function lastWritten(past: readonly Version[], live: readonly Entry[]): Version[
   const endedBy = Map.groupBy(past, ({ by }) => (by ? keyOf(by) : ''))
   const writes = new Set([...live, ...past].map(({ dot }) => keyOf(dot)))
   const deletions = past.flatMap(({ by }) => (by && !writes.has(keyOf(by)) ? [by] : []))
-  // A write that replaced nothing follows its writer's last deletion.
+  // If a write replaced nothing, treat its writer's last deletion before it as its predecessor.
   const deletionBefore = ({ writer, count }: Dot): Dot | undefined =>
     deletions.reduce<Dot | undefined>(
       (last, one) => (one.writer === writer && one.count < count && one.count > (last?.count ?? 0) ? one : last),

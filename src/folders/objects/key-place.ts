@@ -10,7 +10,10 @@ import { objectIn, type Place, placeAt } from './rows.ts'
 /** A valid key fits at most three long segments. The limit bounds the search for a request with an overlong key. */
 const longSegmentsMax = 3
 
-/** If several paths have the object, the escaped one wins. A write at the result never adds a long name to the map. */
+/**
+ * Locates a key in the map. If several of its possible paths have the object, the escaped one wins. Writing to the
+ * returned path never adds a long name to the map.
+ */
 export async function placeOfKey(nodes: Nodes, top: Directory | undefined, key: string): Promise<Place> {
   const long = longNamesIn(key).filter(isName).slice(0, longSegmentsMax)
   const subsets: string[][] = [[]]

@@ -72,7 +72,10 @@ export class LocalChanges {
     else this.found.delete(path)
   }
 
-  /** True if the path is as it was recorded, so that it need not be read again. */
+  /**
+   * True if the path is unchanged since `record`, so that it need not be read again. Its recorded change is then kept
+   * when the current scan ends.
+   */
   confirms({ path, now }: Inspected): boolean {
     const recorded = this.found.get(path)
     if (!recorded || !isSameStat(recorded.stat, now)) return false
@@ -80,7 +83,10 @@ export class LocalChanges {
     return true
   }
 
-  /** Moves local content into a directory called `name`, and has the shared versions written again. */
+  /**
+   * Moves locally changed and held files into a directory called `name`, and queues the shared versions to be written
+   * again. `chosen` limits this to the given paths and their contents.
+   */
   async revert(name: string, chosen: readonly string[] | undefined): Promise<Reverted> {
     const { index, inspector, turns, held, storage, root } = this.#deps
     const result: Reverted = { files: 0, savedIn: [], skipped: [] }

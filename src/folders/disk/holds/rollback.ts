@@ -20,20 +20,26 @@ interface RollbackDetectorDeps extends DirectoryTimesDeps, SelectionMarkDeps {
   log: Log
 }
 
-/** When the index last saw a path change; 0 if unknown. After a crash, files that have just arrived have no change time. */
+/**
+ * The time of a path's last change according to its index entry, or 0 if unknown. Falls back to the time when the file
+ * was received, since after a crash a file that had just arrived has no indexed change time.
+ */
 function indexedAtMs(entry: IndexEntry | undefined): number {
   if (!entry) return 0
   return entry.stat.kind === 'folder' ? entry.stat.mtimeMs : entry.stat.changedMs || (entry.receivedAtMs ?? 0)
 }
 
-/** True if the disk shows a path as it was before the index saw it. `above`: the nearest directory that exists. Pure. */
+/**
+ * True if the times on disk show that a path's current state is older than its index entry. `above` is the stat of the
+ * nearest existing directory above the path. Pure.
+ */
 export function isOlderThanIndex(
   { entry, now, volume }: Inspected,
   above: FileStat | undefined,
   nowMs: number,
 ): boolean {
   const changedMs = indexedAtMs(entry)
-  // The time may be unknown, or come from a clock that was ahead.
+  // Draw no conclusion from a time that is unknown, unreliable, or from a clock that was ahead.
   if (!entry || !changedMs || changedMs > nowMs || !above || !hasReliableTimes(above, volume)) return false
   const isEarlier = (timeMs: number): boolean => timeMs + diskLimits.timesApartMs < changedMs
   if (!now) return isEarlier(above.mtimeMs)
@@ -52,7 +58,10 @@ export class RollbackDetector {
   #isScanning = true
   /** Set after a rollback was detected: the latest indexed time that the disk has lost. */
   #indexedMs: number | undefined
-  /** The current scan found the evidence. Otherwise it is from an earlier run, whose scan may have been interrupted. */
+  /**
+   * True if the current scan has detected a rollback. If false, any `#indexedMs` was restored from the holds of an
+   * earlier run, whose scan may have been interrupted.
+   */
   #isNew = false
   /** Replaced directories, with the modification times of their parents. */
   readonly #replaced = new Map<string, number>()
@@ -101,7 +110,10 @@ export class RollbackDetector {
     if (!this.#isScanning) await this.#times.save({ dropsOthers: false })
   }
 
-  /** Returns the edits that may be shared, and adds holds for the others to `changes`. `read`: all paths of the batch. */
+  /**
+   * Returns the edits among `differing` that may be shared. For those that a rollback explains, it adds holds to
+   * `changes` instead. `read` is the whole batch, including the paths that do not differ.
+   */
   async screen(read: readonly Read[], differing: Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited = this.#isScanning ? await this.#withoutDeselected(differing, changes) : differing
     const parents = edited
@@ -120,7 +132,7 @@ export class RollbackDetector {
     if (this.#indexedMs === undefined) return edited
     return edited.filter(({ inspected, item }) => {
       const { path, entry, now } = inspected
-      // The user has changed a held file.
+      // The user has changed a file that was already held, so share it.
       if (this.#deps.held.has(path)) return true
       if (now && now.mtimeMs > this.#indexedMs! && !(entry && this.#isNew)) return true
       changes.push({
@@ -131,8 +143,8 @@ export class RollbackDetector {
   }
 
   /**
-   * Queues missing files to be written again if a deselection that the index has lost removed them (selection/mark.ts).
-   * Returns the other changes.
+   * Handles files that are missing because they were deselected, when the index no longer records that deselection (see
+   * selection/mark.ts). Queues them to be written again instead of sharing their deletion. Returns the other edits.
    */
   async #withoutDeselected(differing: readonly Read[], changes: IndexChange[]): Promise<Read[]> {
     const edited: Read[] = []
@@ -176,7 +188,10 @@ export class RollbackDetector {
     return parent ?? (await this.#nearest(parentOf(path), cache))
   }
 
-  /** True if a directory above the path was moved into place. It keeps its old times, but its parent gets a new one. */
+  /**
+   * True if a directory above the path was moved into place at about `sinceMs` or later. Such a directory keeps its old
+   * times, which looks like a rollback, but its parent gets a new modification time.
+   */
   #wasReplacedByUser(path: string, sinceMs: number): boolean {
     for (let above = parentOf(path); above !== ''; above = parentOf(above))
       if ((this.#replaced.get(above) ?? 0) + diskLimits.timesApartMs >= sinceMs) return true

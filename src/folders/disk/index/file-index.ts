@@ -62,7 +62,7 @@ export class FileIndex {
     }
   }
 
-  /** The number and size of queued files. `others`: deletions and directories. */
+  /** The number and total size of the queued files. `others` counts the queued deletions and directories. */
   get missing(): { readonly files: number; readonly bytes: number; readonly others: number } {
     return this.#missing
   }
@@ -95,7 +95,7 @@ export class FileIndex {
   }
 
   wanted(path: string): Wanted | undefined {
-    // Writes are far more common than removals.
+    // Look up the key of a write first, since writes are far more common than removals.
     const value =
       this.#table.get(this.#wantedKey({ path, item: 'some' })) ??
       this.#table.get(this.#wantedKey({ path, item: undefined }))
@@ -159,7 +159,7 @@ export class FileIndex {
     for (const { path, inode } of this.#below('stub/').map((value) => stubRows.decode(value))) yield [path, inode]
   }
 
-  /** The latest ctime that has been seen on the stub of a file without an entry. */
+  /** The latest ctime that has been seen on the iCloud stub of a file that is not indexed. */
   get latestStubMs(): number {
     const value = this.#table.get(`${this.#prefix}latest-stub`)
     return value ? latestStubRows.decode(value).latestStubMs : 0
@@ -341,12 +341,16 @@ export class FileIndex {
     }
   }
 
-  // Keys are joined, because V8 keeps every part of a concatenated string alive, and a move makes four keys per file.
+  // Build keys with `join`, because V8 keeps every part of a concatenated string in memory, and a move makes four keys
+  // per file.
   #entryKey(path: string): string {
     return [this.#prefix, 'known/', placeOf(path)].join('')
   }
 
-  /** Keys of one directory are adjacent, so it is inspected and synced once, and a batch changes few pages of the table. */
+  /**
+   * The key of a queued change. Keys of one directory are adjacent, so that the directory is inspected and synced only
+   * once, and a batch changes few pages of the table.
+   */
   #wantedKey({ path, item }: { path: string; item: unknown }): string {
     let depth = 1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) depth++

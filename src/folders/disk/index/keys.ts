@@ -3,7 +3,10 @@
 import { sha256Text } from '../../../core/block.ts'
 import { diskLimits } from '../limits.ts'
 
-/** A cache in two generations, since a path and its directory are hashed many times in a row. The older one is dropped whole. */
+/**
+ * Caches hashes, since a path and its directory are hashed many times in a row. When this map is full, it replaces
+ * `olderHashes` and a new one is started.
+ */
 let hashes = new Map<string, string>()
 let olderHashes = hashes
 

@@ -26,7 +26,8 @@ const any = Number.POSITIVE_INFINITY
 /** A number stored as text, since file times have fractions. */
 const time: Shape<number> = { pack: String, read: Number }
 /**
- * An inode number as text. Hexadecimal marks an exact large number, not a rounded one, and older versions can read it.
+ * An inode number as text. A bigint is written in hexadecimal, which distinguishes it from a decimal number that may
+ * have been rounded. Older releases can parse both notations.
  */
 const fileId: Shape<FileId> = {
   pack: (id) => (typeof id === 'bigint' ? `0x${id.toString(16)}` : String(id)),
@@ -62,7 +63,7 @@ export interface IndexEntry {
   /** When potluck wrote the file; undefined if it was created or edited locally. */
   receivedAtMs?: number | undefined
   losses?: readonly Loss[] | undefined
-  /** It was open for writing, or had just changed, when it was last read. */
+  /** True if the file may change without a new stat: it was open for writing, or had just changed, when last read. */
   mayChangeUnseen?: boolean | undefined
 }
 
@@ -101,7 +102,10 @@ export const wantedRows = message(
     refuse: invalid,
   },
 )
-/** The state of a held path. `stat` is undefined if it was vacant. `cid` is that of a file or link, if it has been read. */
+/**
+ * The state of a held path. `stat` is undefined if nothing was at the path. `cid` identifies the content of a file or
+ * link, if it has been read.
+ */
 const hold = row('held file', {
   path: text('path', any),
   reason: word<HoldReason>('reason', [...holdReasons]),
@@ -121,8 +125,8 @@ export const openingRows = message(opening, { refuse: invalid })
 export const rulesRows = message(row('row', { rules: text('rules', any) }), { refuse: invalid })
 const paths = maybe(list('list of paths', text('path', any), any))
 /**
- * The last write of received files. `directories`: where recent writes went; undefined for anywhere. `mount`: the ID of
- * the disk's mount when the folder was closed.
+ * The last write of received files. `directories` lists the recently written directories; if it is undefined, any
+ * directory may have been written. `mount` is the ID of the disk's mount when the folder was closed.
  */
 const lastWrite = row('row', { atMs: time, isClosed: flag, directories: paths, mount: maybe(text('mount', any)) })
 export const lastWriteRows = message(lastWrite, { refuse: invalid })

@@ -7,12 +7,12 @@ export const settleLimits = {
   seriesMs: 5_000,
   /** Replaces `seriesMs` when `massPaths` or more paths vanish at once, which shows that the disk is fast. */
   fastSeriesMs: 500,
-  /** A run of deletions ends after a pause of `fewMs`, or of `manyMs` if it has `massPaths` or more paths. */
+  /** The shortest pause that ends a run: `fewMs` if it has fewer than `massPaths` paths, and `manyMs` otherwise. */
   fewMs: 1_500,
   manyMs: 3_000,
   /**
-   * The pause that ends a run grows, up to `pauseMostMs`, with the number of paths, since a large deletion may stall,
-   * and with the longest gap so far.
+   * A large deletion may stall, so `msPerPath` is added to `manyMs` for each path. The pause that ends a run is also at
+   * least `gapFactor` times the run's longest gap so far, but never more than `pauseMostMs`.
    */
   msPerPath: 0.5,
   gapFactor: 4,

@@ -33,8 +33,8 @@ export class Deletions {
   #additions = 0
   #isSharing = false
   /**
-   * The latest series of deletions that were shared at once. On a slow disk, the first deletions of a move of the whole
-   * folder come too slowly to be delayed.
+   * The latest series of deletions that were shared without delay, kept for `takeBack`. When the whole folder is moved
+   * off a slow disk, its first files vanish too slowly to be recognized as a mass deletion.
    */
   #early: IndexEntry[] = []
 
@@ -67,7 +67,8 @@ export class Deletions {
   }
 
   /**
-   * Extends the delay if ignored paths are being deleted. Only a path's first event counts, to exclude temporary files.
+   * Extends the delay if ignored paths are being deleted. Only a path's first event counts, so that a temporary file
+   * that keeps coming and going does not extend it again.
    */
   async noteIgnored(paths: readonly string[]): Promise<void> {
     const { root, clock } = this.#deps
@@ -78,8 +79,9 @@ export class Deletions {
   }
 
   /**
-   * True if a remote change must wait. A new file would keep `mv` and `rm` from removing its directory, and a removal may be the
-   * other half of that file's rename.
+   * True if a remote change must wait for the delay to end. A write to a delayed path always waits. During a mass
+   * deletion, so does any new path, which would keep `mv` and `rm` from removing its directory. Removals then wait
+   * while files are queued, since a removal may be the other half of a waiting file's rename.
    */
   blocks({ path, item }: Wanted): boolean {
     const { index } = this.#deps
@@ -102,7 +104,8 @@ export class Deletions {
     const deleted = edited.flatMap(({ inspected: { path, entry }, item }) =>
       item || !entry || isReplaced?.(path) || wasJustPacked(index, path, clock.nowMs()) ? [] : [entry],
     )
-    // A program that keeps adding files, such as a recorder that deletes its oldest ones, is not moving the folder away.
+    // Once many paths have been added, deletions no longer extend the delay. A program that keeps adding files, such as
+    // a recorder that deletes its oldest ones, is not moving the folder away.
     if (this.isSettling) this.#additions += edited.filter(({ inspected, item }) => item && !inspected.entry).length
     if (this.#additions < settleLimits.massPaths) await this.#note(deleted, areMoreMissing)
     if (!this.isSettling) {
@@ -129,7 +132,10 @@ export class Deletions {
     }
   }
 
-  /** Makes the deletions so far final for `takeBack`, because the user has been told that they are shared. */
+  /**
+   * Keeps `takeBack` from restoring the files deleted so far, because the user has been told that their deletion is
+   * shared. Does nothing during a delay.
+   */
   confirm(): void {
     if (!this.isSettling) this.#reset()
   }
@@ -156,7 +162,8 @@ export class Deletions {
     const { clock } = this.#deps
     const { sinceMs } = this.#pace
     const runMs = sinceMs === undefined ? 0 : clock.monotonicMs() - sinceMs
-    // A program that keeps making and deleting temporary files must not prolong the delay.
+    // Skip files that last changed during this delay, so that a program that keeps making and deleting temporary files
+    // does not prolong it.
     const found = deleted.filter(
       ({ path, stat }) =>
         !this.#delayed.has(path) && Math.abs(clock.nowMs() - (stat.changedMs || stat.mtimeMs)) >= runMs,
@@ -164,7 +171,8 @@ export class Deletions {
     if (found.length === 0) return
     const isBurst = sinceMs !== undefined || found.filter(isFile).length > 1 || (await areMoreMissing())
     if (!this.#pace.continues(found.length, clock.monotonicMs())) this.#early = []
-    // Sharing the deletion of an ignore file shares what it ignored, which cannot be taken back.
+    // Count a deleted ignore file as a mass deletion, so that it is delayed. Sharing its deletion would share the files
+    // that it ignored, which cannot be taken back.
     const least = found.some(({ path }) => ruleFileNames.includes(path)) ? settleLimits.massPaths : 0
     this.#pace.note({ paths: Math.max(least, found.length), isBurst }, clock.monotonicMs())
   }

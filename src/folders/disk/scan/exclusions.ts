@@ -113,13 +113,13 @@ export class Exclusions {
     return this.matchesRule(path, isFolder) || this.isSystemFile(path, isFolder)
   }
 
-  /** True for a system file or iCloud stub that the folder does not have. */
+  /** True for a system file or iCloud stub, unless the shared state already has that path. */
   isSystemFile(path: string, isFolder: boolean): boolean {
     const matches = (!isFolder && evictedBy(path) !== undefined) || this.#systemFiles?.has(path, isFolder) === true
     return matches && !this.sharedSystemFiles.has(path)
   }
 
-  /** True if a path is ignored even if the folder has it. */
+  /** True if a path is ignored regardless of whether the shared state has it. */
   matchesRule(path: string, isFolder: boolean): boolean {
     const { root, home } = this.#deps
     if (isAsidePath(path) || `${root.at(path)}${sep}`.startsWith(`${home}${sep}`)) return true
@@ -215,8 +215,8 @@ export class Exclusions {
   }
 
   /**
-   * Returns `rules`, or those of a just-deleted ignore file until the deletions have settled. A move of the whole
-   * folder may delete an ignore file before the files that it hides.
+   * Returns `rules`. If the ignore file has just been deleted, returns its last rules instead, until the deletions have
+   * settled. A move of the whole folder may delete an ignore file before the files that it hides.
    */
   #orDeleted<T>(name: string, rules: T | undefined): T | undefined {
     const last = this.#unshared.get(name)

@@ -26,7 +26,7 @@ export class GrowingFiles {
     if (entry?.stat.kind !== 'file' || now?.kind !== 'file' || now.sizeBytes <= entry.stat.sizeBytes) return false
     const [restedMs, grewForMs] = [nowMs - now.changedMs, now.changedMs - (entry.stat.changedMs || entry.stat.mtimeMs)]
     const mostMs = wasGrowing ? diskLimits.growingMs : diskLimits.restMs
-    // The disk's clock may differ from this machine's.
+    // Use the absolute difference, since the disk's clock may be ahead of this machine's.
     const waits = Math.abs(restedMs) < diskLimits.restMs && grewForMs >= 0 && grewForMs < mostMs
     if (waits) this.#paths.set(path, true)
     return waits

@@ -31,7 +31,7 @@ export class KnownSystemFiles {
     return this.#renamed.has(path) || index.get(path) !== undefined || index.wanted(path) !== undefined
   }
 
-  /** Checks whether a system file that the folder lacks at this path was renamed from another. */
+  /** Checks whether an unindexed system file is a shared one that was renamed. If so, `has` is true for its path. */
   async recognize(path: string, now: FileStat): Promise<void> {
     this.#loaded ??= this.#load()
     await this.#loaded

@@ -82,9 +82,9 @@ export class LateMoves {
   }
 
   /**
-   * The files of deleted directories that were mostly copied, perhaps with new times as by `cp -r`. A few equal files
-   * prove no move, since unrelated projects have them too. Git's refs are skipped, since a branch often equals its
-   * remote branch.
+   * Returns the files of each deleted directory in which more than half the files have a copy elsewhere. The copies may
+   * have newer times, as after `cp -r`. A few equal files prove no move, since unrelated projects have them too. Git's
+   * refs are skipped, since a branch often equals its remote branch.
    */
   #inCopiedDirectories(gone: readonly Inspected[], linked: ReadonlyMap<string, string>): Set<Inspected> {
     const tops = new Set(gone.flatMap(({ path, parent }) => (parent ? path : [])))
@@ -114,7 +114,10 @@ export class LateMoves {
     return found?.path
   }
 
-  /** The unclaimed additions that may be copies of an entry, among those with the keys of the path `sought`. */
+  /**
+   * The unclaimed additions that may be copies of a deleted entry. `sought` is the path that is passed to `keysOf`: a
+   * file's old path, or a directory's presumed new path.
+   */
   #candidates({ path, item, stat }: IndexEntry, sought: string, { mayBeNewer }: { mayBeNewer: boolean }): Addition[] {
     const candidates = keysOf(sought, item, stat).flatMap((key) => {
       const all = this.#added.get(key) ?? []
@@ -158,7 +161,10 @@ function commonEnd(a: string, b: string): number {
   return count
 }
 
-/** The keys that match a moved file: its content with its inode and time, or, unless it is empty, with its name. */
+/**
+ * The keys that match the old and the new path of a move. A file has one for its content, time and inode, and, unless
+ * it is empty, one for its content and name. A directory's only key is the given path.
+ */
 function keysOf(path: string, item: Item, { mtimeMs, inode }: FileStat): string[] {
   if (item.type === 'folder') return [`directory ${path}`]
   const content = keyOfBlock(item.cid)

@@ -35,7 +35,7 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   const [found, vacated] = [[] as MovedPath[], new Set<string>()]
   for (const [to, from] of directories) {
     const { names } = await files.list(root.at(to)).catch(() => ({ names: [] }))
-    // A shared entry has taken the place of an ignored one.
+    // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
     for (const name of names)
       if (moved.has(pathIn(to, name)) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(pathIn(to, name))
     const others = names.filter(
@@ -47,7 +47,7 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
       if (moved.has(old) && !(await root.has(old))) vacated.add(old)
       const kept = moved.after(old, path, isFolder)
       if (kept) found.push(kept)
-      // The scan leaves out a directory that has only ignored files.
+      // Search this subdirectory too. If it has only ignored files, the scan has left it out of `renamed`.
       else if (isFolder && !ignores(path, true)) directories.set(path, old)
     }
   }
@@ -64,7 +64,8 @@ async function directoriesOf({ files, index, root }: Deps, renamed: Renamed): Pr
   for (const [to, from] of parents) {
     if (to === '' || from === '' || directories.has(to) || index.get(to)) continue
     const [now] = await files.statAll([root.at(from)])
-    // With a weak fingerprint, the directory at the old path may be a new one.
+    // A directory whose old path still exists has not moved. A weak fingerprint is the exception, since the directory
+    // there may then be a new one.
     if (now && !(now instanceof Error) && !now.isFingerprintWeak) continue
     directories.set(to, from)
     if (nameOf(to) === nameOf(from)) parents.set(parentOf(to), parentOf(from))

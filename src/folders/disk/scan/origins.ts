@@ -39,7 +39,7 @@ export class Origins {
     if (item.type !== 'link' && (!volume.modes || item.mode !== stat.mode || volume.timeStepMs > 1)) {
       const names = item.type === 'folder' ? Array.from(this.#deps.index.in(path), (each) => nameOf(each.path)) : []
       keys.push(`path ${path}`, ...contentKeys(path, stat, item.type === 'file' ? item : names))
-      // A remount turns a date outside the disk's range into any other.
+      // Add a key without the time, since a date outside the disk's range can change arbitrarily after a remount.
       if (item.type === 'file' && entry.losses?.includes('date')) keys.push(`undated ${keyOfBlock(item.cid)}`)
     }
     for (const key of keys) {
@@ -111,7 +111,7 @@ function inodeKey({ kind, device, inode }: FileStat): string {
 }
 
 function contentKeys(path: string, { mtimeMs }: FileStat, identity: Content | string[]): string[] {
-  // A remount rounds the times that FAT has answered from its cache.
+  // Round the time down to FAT's 2 s steps. FAT reports finer times from its cache, but only until a remount.
   const key = Array.isArray(identity)
     ? sha256Text(identity.toSorted().join('/'), 'hex')
     : `${keyOfBlock(identity.cid)} ${Math.floor(mtimeMs / 2_000)}`

@@ -61,8 +61,8 @@ export async function readChanged(
   const small = await addSmall(deps, locating, changed)
   const readOne = async (inspected: Inspected, now: FileStat): Promise<void> => {
     const { path } = inspected
-    // Copied even in a lean folder: a database merged with its log is in no file, and ignore rules must survive an
-    // edit.
+    // Copy databases with a log, and ignore files, into the store even in a lean folder. No file on disk has the bytes
+    // of a database merged with its log, and the shared ignore rules must survive an edit of their file.
     const run = now.journal !== undefined || ruleFileNames.includes(path) ? copying : locating
     try {
       const content =
@@ -164,7 +164,7 @@ async function addSmall(deps: ReadingDeps, run: AddRun, changed: readonly Inspec
     )
     for (const [at, part] of parts.entries()) if (part) found.set(paths[at]!, contentOf(part))
   }
-  // A transaction may have begun since a database was inspected.
+  // Drop possible databases that have changed since they were inspected, because a transaction may have begun.
   const sized = changed.filter(({ path, now }) => found.has(path) && hasDatabaseSize(now!))
   const after = await files.statAll(sized.map(({ path }) => root.at(path)))
   for (const [at, { path, now }] of sized.entries()) {

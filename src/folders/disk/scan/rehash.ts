@@ -72,7 +72,8 @@ export class Rehash {
   }
 
   /**
-   * Has these files read again after the store lost a block of theirs: a file that shares its bytes may be damaged too.
+   * Marks the files at these absolute paths to be read again, if they look unchanged. Called after the store has lost
+   * one of their blocks, since a file that shares its bytes with the store may be damaged too.
    */
   async checkFilesAt(places: readonly string[]): Promise<void> {
     const { index, root } = this.#deps
@@ -124,7 +125,7 @@ export class Rehash {
     if (index.rehash.after !== undefined) await this.#store(undefined)
   }
 
-  /** Files that could change unseen when they were last read, and no longer can. */
+  /** The paths that are marked `mayChangeUnseen`, but whose files are no longer open for writing or freshly changed. */
   async #closedAmong(inspected: readonly Inspected[]): Promise<Set<string>> {
     const { inspector, clock } = this.#deps
     const marked = inspected.filter(({ entry }) => entry!.mayChangeUnseen)

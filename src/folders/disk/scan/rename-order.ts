@@ -79,8 +79,9 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
  */
 class Replacements {
   readonly #held: string[] = []
-  /** The fingerprints of the directories that have left a path, and of those that have come to one. */
+  /** The fingerprints of the directories that have left a path. */
   readonly #left = new Set<string>()
+  /** The fingerprints of the directories that have arrived at a path. */
   readonly #come = new Set<string>()
   /** Both fingerprints of each replacement. */
   readonly #involved = new Set<string>()

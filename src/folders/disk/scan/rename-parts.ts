@@ -19,7 +19,7 @@ export class RenameParts {
   /** The new paths that are in no part yet. */
   readonly unmatched = new Set<string>()
   readonly #byKey = new Map<string, string[]>()
-  /** The new paths of old directories, as their contents have shown them. */
+  /** Maps old directory paths to new ones, inferred from where their contents have moved. */
   readonly #directories = new Map<string, string>()
 
   addNew(path: string, stat: FileStat | undefined): void {
@@ -43,7 +43,7 @@ export class RenameParts {
       if (target !== undefined && this.unmatched.delete(target)) taken.push(target)
       else rest.push(path)
     }
-    // Edited files and empty directories are found beside their siblings.
+    // Edited files and empty directories match no key, so look for their names in their parent's new directory.
     for (const path of rest.reverse()) {
       const parent = this.#directories.get(parentOf(path))
       const target = pathIn(parent ?? '', nameOf(path))

@@ -91,7 +91,8 @@ export class Renames {
 /** True if both stats describe the same file or directory, which may have been edited. For files it needs stable inodes. Pure. */
 export function isSameObject(before: FileStat, now: FileStat): boolean {
   if (now.kind === 'folder') return !now.isFingerprintWeak && hasSameBytes(before, now)
-  // Files from an archive may share size and time, and one may get the inode of another that was deleted.
+  // Compare birth times if they are known. Files from an archive may have the same size and modification time, and one
+  // may reuse the inode of another that was deleted.
   const existedMs = before.bornMs || before.changedMs
   if (now.bornMs !== undefined && existedMs > 0) return isSameInode(before, now) && now.bornMs <= existedMs
   return hasSameBytes(before, now)

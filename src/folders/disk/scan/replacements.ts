@@ -7,9 +7,10 @@ import type { Read } from './read-items.ts'
 import type { Origin } from './renames.ts'
 
 /**
- * Returns a test for the deletions that belong to other changes of a batch, if there can be any: old paths of renames, and contents of
- * renamed or replaced directories. A new file also accounts for a deleted one beside it, as when files are converted or encrypted.
- * Otherwise the snapshot before such a mass change would have the new files.
+ * Returns a predicate for deletions that are part of another change in this batch, or undefined if there can be none.
+ * It matches the old paths of renames, and the contents of renamed or replaced directories. It also matches one deleted
+ * file for each new file in the same directory, as when files are converted or encrypted. If those deletions were
+ * delayed, the snapshot from before such a mass change would contain the new files.
  */
 export function replacedBy(
   index: FileIndex,
@@ -21,8 +22,8 @@ export function replacedBy(
   for (const { inspected, item } of edited) {
     const { path, entry } = inspected
     if (!item || item.type === 'folder') continue
-    // Git has moved loose refs into this file. With both forms in the state, potluck's repair of git repositories would
-    // see conflicts that do not exist.
+    // Git has moved loose refs into this file, so share their deletion with it. With both loose and packed refs in the
+    // state, potluck's repair of git repositories would see conflicts that do not exist.
     if (nameOf(path) === 'packed-refs') ended.add(pathIn(parentOf(path), 'refs'))
     if (entry?.item.type === 'folder') ended.add(path)
     else if (!entry && !renamed.has(path)) added.set(parentOf(path), (added.get(parentOf(path)) ?? 0) + 1)
@@ -37,7 +38,10 @@ export function replacedBy(
   }
 }
 
-/** True for a loose git ref whose `packed-refs` was just written, but in an earlier batch than `replacedBy` sees. */
+/**
+ * True for a loose git ref whose repository's `packed-refs` was just written. `replacedBy` misses this case if
+ * `packed-refs` was in an earlier batch.
+ */
 export function wasJustPacked(index: FileIndex, path: string, nowMs: number): boolean {
   const at = `/${path}`.lastIndexOf('/refs/')
   const packed = at < 0 ? undefined : index.get(`${path.slice(0, at)}packed-refs`)

@@ -47,7 +47,7 @@ export class Scanner {
   readonly #growing = new GrowingFiles()
   readonly #journals: StoredJournals
   readonly #lateMoves: LateMoves
-  /** The index was empty when the last scan began, so nothing that it finds was moved. */
+  /** True during a scan that began with nothing indexed except ignore files. Such a scan need not look for moves. */
   #isImporting = false
   /** Paths to check again soon. `busy`: it is being written. `racy`: it was indexed, but may change without a new timestamp. */
   readonly again = new Map<string, 'busy' | 'racy'>()
@@ -117,7 +117,7 @@ export class Scanner {
       yield* new Walk(this.#deps, await files.mountPoints()).at([...queued()])
   }
 
-  /** True if an indexed path has vanished since the pass began. */
+  /** True if one of the first paths in the watcher's queue is indexed but missing. Paths in `known` are skipped. */
   async #isQueuedMissing(known: readonly Read[] = []): Promise<boolean> {
     const { files, index, root, queued } = this.#deps
     const others = queued().difference(new Set(known.map(({ inspected }) => inspected.path)))
@@ -201,7 +201,8 @@ export class Scanner {
     try {
       for (const each of changed) origins.note(each)
       const before = new Map(changed.map((each) => [each.path, each]))
-      // A missing path may be on a disk that is being unmounted.
+      // Wait and inspect again if a path has only just changed, or is missing: its disk may be in the middle of an
+      // unmount.
       if (
         changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > statAtMs - diskLimits.quietMs)
       ) {
@@ -223,7 +224,7 @@ export class Scanner {
     }
   }
 
-  /** Reports what the folder cannot store, and leaves it out. */
+  /** Filters out the paths that the folder cannot store, and reports them as problems, except in receive-only mode. */
   async #admitted(changed: Inspected[], options: Abortable): Promise<Inspected[]> {
     const { state, mode, reports } = this.#deps
     if (mode === 'receive') return changed
@@ -262,7 +263,7 @@ export class Scanner {
         if (each.now && !(await files.stat(root.at(databaseOf(path)!))))
           reports.problems.set(path, 'it is the journal of a SQLite database that is not there')
       } else if (!differs(each) && !this.#owesDate(each)) localChanges.found.delete(path)
-      // The puller created it as a parent, and sets its mode when its own queue entry is applied.
+      // Skip a directory that the puller created as a parent. It gets its mode when its own queue entry is applied.
       else if (
         each.now?.kind === 'folder' &&
         each.entry?.tag === undefined &&
@@ -330,7 +331,7 @@ export class Scanner {
     }
     const edited = await this.#screen({ read, differing, renamed }, changes)
     const edits = [...this.#editsOf(edited, { read, renamed, replaced }), ...(await this.#editsBeside(edited, renamed))]
-    // Paths that seemed deleted may be on a disk that was just unmounted.
+    // Check the root again before sharing, since paths that seemed deleted may be on a disk that was just unmounted.
     await root.require()
     this.reported += edits.length
     // Record the locations before other machines can request the new content.
@@ -347,7 +348,7 @@ export class Scanner {
       changes.push(
         now && edited[at] ? { entry: this.#entryOf(edited[at], { tag: tags[at] }, statAtMs) } : { forget: path },
       )
-    // A deselected file that has changed is not removed until that change is safe too.
+    // Cancel the queued removal of a deselected file that has changed. It must stay until that change is safe too.
     for (const { path } of hasWanted ? edits : []) if (!exclusions.selected.has(path)) changes.push({ done: path })
     // Sync new files first, or a file that a power cut empties would look like a user's edit.
     await this.#sync(changes, files)
@@ -362,7 +363,7 @@ export class Scanner {
     changes: IndexChange[],
   ): Promise<readonly Read[]> {
     const { rollbackDetector, deletions } = this.#deps
-    // A delayed deletion was checked for a rollback when it was found.
+    // Delayed deletions bypass the rollback detector, which already checked them when they were found.
     const { delayed = [], found = [] } = Object.groupBy(differing, ({ inspected, item }) =>
       !item && deletions.delayed.has(inspected.path) ? 'delayed' : 'found',
     )
@@ -379,7 +380,10 @@ export class Scanner {
       await this.#deps.index.write(some)
   }
 
-  /** The replaced directories that need new versions: not partly selected ones, whose other contents have stayed. */
+  /**
+   * The replaced directories that need new versions. A partly selected directory does not, since its unselected
+   * contents have not been replaced.
+   */
   #replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
     const { mode, exclusions } = this.#deps
     const all = mode === 'receive' ? [] : [...replacedAmong(read, renamed)]

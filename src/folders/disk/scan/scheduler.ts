@@ -34,8 +34,8 @@ export class ScanScheduler {
    */
   #scannedEvents: number | undefined
   /**
-   * Until when the watcher is distrusted, after a scan found a change that it missed, as with hard links or memory
-   * maps.
+   * The monotonic time until which the watcher is not relied on. Set when a scan finds a change that the watcher
+   * missed, such as a write through a hard link or a memory map.
    */
   #distrustedUntilMs = Number.NEGATIVE_INFINITY
   /** The number of watcher events before the last scan began. */
@@ -67,14 +67,14 @@ export class ScanScheduler {
     return !this.#deps.scansAlways && this.#isWatched
   }
 
-  /** Nothing suggests that the watcher has missed a change. */
+  /** True if nothing suggests that the watcher has missed a change. */
   get #isWatched(): boolean {
     const { activity, clock } = this.#deps
     if (!activity || !this.isScanned || activity.parentEvents !== this.#scannedEvents) return false
     return this.#coverage === 'full' && clock.monotonicMs() >= this.#distrustedUntilMs
   }
 
-  /** The next pass scans everything. */
+  /** Makes the next pass scan the whole folder. */
   requestScan(): void {
     this.#scannedAtMs = Number.NEGATIVE_INFINITY
   }
@@ -131,7 +131,7 @@ export class ScanScheduler {
     }
     if (beganMs >= deletions.settlesAtMs) {
       await deletions.share((paths) => scanner.checkHeld(paths, { signal }))
-      // The rules of a deleted ignore file end now.
+      // Read the rules again, since the rules of a deleted ignore file applied only until the deletions had settled.
       await exclusions.read({ signal })
       onChecked()
       if (exclusions.needsScan) return await this.pass(signal)
@@ -166,7 +166,8 @@ export class ScanScheduler {
       const nowMs = clock.monotonicMs()
       if (nowMs - beganMs < diskLimits.scanAloneMs || nowMs - checkedAtMs < diskLimits.scanSliceMs) return
       const couldWrite = this.mayWrite
-      // A write would move the time span in which crash damage is looked for.
+      // After a crash, the puller must wait for the scan to end. Its writes would shift the time span in which the scan
+      // looks for damaged files.
       this.#mayWriteEarly =
         restarts === this.#restarts && !damage.hasCrashed && scanner.reported - reported <= diskLimits.earlyEditsMax
       if (this.mayWrite && !couldWrite) onChecked()

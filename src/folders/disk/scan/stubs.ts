@@ -27,7 +27,10 @@ interface StubsDeps {
   turns: Turns
 }
 
-/** Names such as IMG_0001.jpg repeat, so only a stub that has just appeared is taken for a moved one. */
+/**
+ * A stub matches a missing file by name or size only within this time after it was first seen, since names such as
+ * IMG_0001.jpg repeat.
+ */
 const recentMs = 600_000
 
 interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
@@ -42,13 +45,13 @@ interface Stub extends Pick<FileStat, 'inode' | 'changedMs'> {
 export class Stubs {
   /** The stubs of files that are not in the index, by the paths of those files. */
   readonly unindexed = new ScanFindings<Stub>()
-  /** The inodes of the stubs of indexed files. An entry outlasts its stub. */
+  /** The inodes of the stubs of indexed files, by the files' paths. An entry is kept when its stub vanishes. */
   readonly #indexed = new Map<string, FileStat['inode']>()
   /** Paths whose deletions are withheld. */
   readonly #moved = new Set<string>()
   /** Paths whose entries in `#indexed` have changed since the last `save`. */
   readonly #unsaved = new Set<string>()
-  /** The latest ctime in `unindexed`. */
+  /** The latest ctime of any stub that has been in `unindexed`: as of startup, as last saved, and now. */
   readonly #latestMs: { atStart: number; saved: number; now: number }
   readonly #deps: StubsDeps
 
@@ -89,7 +92,8 @@ export class Stubs {
   async note(stub: string, now: FileStat | Error | undefined): Promise<void> {
     const { index, root, reports, exclusions, clock } = this.#deps
     const path = evictedBy(stub)!
-    // Potluck 0.4 shared stubs as files, so they are also on machines that cannot download from iCloud.
+    // Skip a stub that came from another machine. Potluck 0.4 shared stubs as files, so they are also on machines that
+    // cannot download from iCloud.
     const isReceived =
       !index.get(path) && (index.get(stub)?.receivedAtMs !== undefined || index.wanted(stub) !== undefined)
     const isIrrelevant = isReceived || exclusions.has(path, false)
@@ -121,7 +125,7 @@ export class Stubs {
       for (let above = path; above !== ''; above = parentOf(above))
         if (byInode.has(this.#indexed.get(above))) return byInode.get(this.#indexed.get(above))
       const names = !parent || wasMoved || this.#indexed.has(path) ? path.split('/') : []
-      // It may have been evicted and moved between two scans.
+      // Also match by size or name: if the file was evicted and moved between two scans, its stub's inode is unknown.
       const clues = entry?.stat.kind === 'file' ? [entry.stat.sizeBytes, nameOf(path)] : []
       const alike = clues.map((clue) => byClue.get(clue)).filter((one) => one && one.changedMs > entry!.stat.changedMs)
       return [...names.map((name) => byName.get(name)), ...alike].find(isRecent)

@@ -45,12 +45,16 @@ export class UnseenWrites {
     this.#reported.clear()
   }
 
-  /** Checks a small folder whole, and the next slice of a large one. It gives up until the next scan if that would keep a disk awake. */
+  /**
+   * Checks all files of a small folder, or the next slice of a large one. Once `coldRoundsMax` rounds have had to read
+   * from the device, it does nothing until the next scan, so that the disk can sleep.
+   */
   async round(options: Abortable = {}): Promise<void> {
     const { files } = this.#deps
     if (this.#coldRounds >= diskLimits.coldRoundsMax) return
     const reads = files.deviceReads?.()
-    // The count covers the whole process, so it says something only while nothing else reads.
+    // Device reads are counted for the whole process. Attribute them to this round only if there were none since the
+    // previous round.
     const wasQuiet = reads === this.#readsAfterRound
     await this.#check(options)
     this.#readsAfterRound = files.deviceReads?.()

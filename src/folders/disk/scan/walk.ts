@@ -140,7 +140,7 @@ export class Walk {
       if (there.length < some.length) gone.push(...some.filter((entry) => !there.includes(entry)).map(indexedPathOf))
       yield* this.#differingAmong(there, { isDeep })
     }
-    // Unsorted, each batch of a large directory would rewrite nearly all of its map.
+    // Sort many new names into the map's order. Otherwise each batch would rewrite nearly all of the directory's map.
     const added = (unknown.size > folderLimits.editsAtOnce ? inTreeOrder(unknown) : [...unknown]).reverse()
     unknown.clear()
     while (added.length > 0) {
@@ -231,7 +231,7 @@ export class Walk {
    */
   async #shouldShare(folder: string, now: FileStat, level = 0): Promise<boolean> {
     const { files, root, exclusions, index } = this.#deps
-    // It is queued for creation, so it was not deleted.
+    // A directory that is queued for creation is not left over from a deletion.
     if (level === 0 && index.wanted(folder)?.item?.type === 'folder') return true
     const listed = await files.list(root.at(folder)).catch(() => undefined)
     if (!listed || level >= diskLimits.leftoverLevelsMax) return true

@@ -21,7 +21,7 @@ export async function recordSelection(index: FileIndex, only: Subpaths): Promise
   if (stored.hasUntrackedRows) await forgetUntracked(index, tracked)
   const isChanged = JSON.stringify(stored.only) !== JSON.stringify(only)
   const selection = { only, tracked: tracked.union(selected).subpaths, hasUntrackedRows: false }
-  // This value matches no hash of ignore rules, which forces a full comparison of the directory with the state.
+  // 'new selection' equals no hash of ignore rules, so it forces a full comparison of the directory with the state.
   if (isChanged) await index.write([{ selection }, { rules: 'new selection' }])
   else if (stored.hasUntrackedRows) await index.write([{ selection }])
 }

@@ -51,7 +51,7 @@ export class SelectionMoves {
     const missing = new Map<string, IndexEntry>()
     const hasInodes = changed.every(({ volume }) => volume.stableInodes)
     const keyOf = (stat: FileStat): string => (hasInodes ? inodeKey(stat) : `${stat.sizeBytes} ${stat.fingerprint}`)
-    // A directory is reported after its contents, perhaps in a later batch.
+    // Include the parents of changed paths, since a directory is reported after its contents, perhaps in a later batch.
     for (const path of withParents(
       changed.filter(({ entry, now }) => entry && !mayBeSameId(now?.inode, entry.stat.inode)),
     )) {

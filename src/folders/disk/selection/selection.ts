@@ -15,7 +15,7 @@ interface TreeNode {
   children: Map<string, TreeNode>
 }
 
-/** The longest UTF-8 sequence: a name that was shortened to fit is within this of the limit. */
+/** The most bytes in one UTF-8 character. A name that was truncated is fewer bytes than this below the limit. */
 const characterBytesMax = 4
 
 export class Selection {

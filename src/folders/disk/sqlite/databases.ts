@@ -91,7 +91,9 @@ export class Databases {
     for (const { path, now } of sized) {
       const place = root.at(path)
       if (!locked.has(place)) continue
-      // With `locking_mode=EXCLUSIVE` the lock outlasts transactions, and so does the journal, whose header each commit clears.
+      // A lock alone does not prove a transaction: with `locking_mode=EXCLUSIVE` it is kept between transactions. So is
+      // the journal, whose header each commit clears. A journal at least as new as the database thus indicates a
+      // commit.
       const [wal, journal] = await files.statAll([`${place}-wal`, `${place}-journal`])
       const isCleared = journal && !(journal instanceof Error) && journal.mtimeMs >= now!.mtimeMs
       if (!wal && !isCleared) found.add(path)
@@ -107,7 +109,7 @@ export class Databases {
       stat.journal === undefined ? undefined : await snapshots.run(() => this.#snapshot(run, place, stat))
     const part = snapshot ?? (await files.add(run, place))
     if (!hasDatabaseSize(stat)) return part
-    // A checkpoint or a transaction may have begun since `stat` was taken.
+    // Check that the file is unchanged, since a checkpoint or a transaction may have begun after `stat` was taken.
     const after = await files.stat(place)
     if (!after || !hasSameBytes(stat, after)) throw changed(place)
     return part
@@ -120,7 +122,8 @@ export class Databases {
     const header = await wal.read(0, walHeaderBytes)
     const index = await indexWal(wal, header)
     if (!index) return undefined
-    // Free pages may be in neither file, but a log that claims far more than both hold is not this database's.
+    // Reject a log that claims far more pages than both files hold, since it cannot belong to this database. Some
+    // excess is normal, because free pages may be in neither file.
     if (index.pages > 1_000 * (sizeBytes / index.pageBytes + index.offsets.size))
       throw new FilesError('DISK_FAILED', `'${place}-wal' does not belong to its database`)
     const layout = new FileLayout(run.profile)

@@ -32,7 +32,8 @@ export async function isJournalOf(own: Examined | undefined, base: Examined | un
   if (hasJournalMagic(header)) return true
   if (!base || !hasDatabaseSize(base)) return false
   if (startsWith(await base.header(), databaseMagic)) return true
-  // A new or encrypted database has no magic number, and neither has a journal between transactions.
+  // Accept a zeroed header too. A new or encrypted database has no magic number, and neither has a journal between
+  // transactions.
   return own !== undefined && base.sizeBytes + own.sizeBytes > 0 && isCleared(header)
 }
 

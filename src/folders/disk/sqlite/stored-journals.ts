@@ -30,7 +30,8 @@ interface Departure {
 export class StoredJournals {
   readonly #deps: StoredJournalsDeps
   /**
-   * Old and new paths of databases by `identityOf`, since either may be noticed first. Null if the key is ambiguous.
+   * Databases that have left a path, by `identityOf`; null if several have the same identity. They are matched with the
+   * new paths in `#arrived`, since either half of a rename may be noticed first.
    */
   readonly #departed = new Lru<string, Departure | null>(diskLimits.databaseMovesKept)
   readonly #arrived = new Lru<string, string>(diskLimits.databaseMovesKept)
@@ -93,7 +94,8 @@ export class StoredJournals {
       if (isSkipped(journal)) {
         if (index.get(journal.path)?.tag === journal.tag) edits.push(...moved(journal, path))
       }
-      // It was written as an ordinary file before its database arrived. The scan reports only its deletion.
+      // This journal is on disk because it was received before its database. The scan reports the deletion of its old
+      // path but skips the new one, so add only the new entry.
       else if (!hasPages(journal) && (await databases.isJournal(path))) edits.push(moved(journal, path)[1])
     }
     return edits
@@ -110,7 +112,7 @@ export class StoredJournals {
     const edits: Edit[] = []
     for (const journal of this.#journalsOf(path).filter(hasPages)) {
       if (isSkipped(journal)) edits.push(...moved(journal, copy + journal.path.slice(path.length)))
-      // This disk has the file, so its commits are in the new content.
+      // This journal is on disk, so the database's new content includes its commits. Delete its entry.
       else if (await databases.isJournal(journal.path))
         edits.push({ path: journal.path, before: journal.tag, now: undefined })
     }
@@ -131,7 +133,10 @@ function isDatabaseLike(item: Item | undefined): item is FileItem {
   return item?.type === 'file' && hasDatabaseSize(item)
 }
 
-/** Content alone does not identify a database: those that have everything in their logs are often equal. */
+/**
+ * Identifies a database across a rename. It includes the fingerprint, because databases whose data is still all in
+ * their logs often have equal content.
+ */
 function identityOf({ cid }: FileItem, { fingerprint }: FileStat): string {
   return `${cid} ${fingerprint}`
 }

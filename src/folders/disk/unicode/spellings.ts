@@ -56,7 +56,7 @@ export class Spellings {
     const isQueued = (wanted: Wanted | undefined): boolean => wanted?.item !== undefined && !isBlocked(wanted.tag)
     return (
       [name, ...all].find((one) => index.get(prefix + one)) ??
-      // After a lost event, a file can be indexed before its directory.
+      // Also accept a spelling with indexed contents: after a lost event, a file can be indexed before its directory.
       all.find((one) => !index.in(prefix + one).next().done) ??
       all.find((one) => isQueued(index.wanted(prefix + one)))
     )

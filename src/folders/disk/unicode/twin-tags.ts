@@ -19,7 +19,7 @@ export function joinTags(path: string, versions: readonly StoredVersion[]): stri
 export function splitTag(path: string, joined: string): StoredVersion[] {
   const [tag, list] = joined.split(separator)
   const pairs: [string, string][] = list ? JSON.parse(list) : []
-  // An entry keeps its old tag for a moment when its directory is moved.
+  // Drop twins of another path. They occur because an entry briefly keeps its old tag when its directory is moved.
   const twins = pairs.filter(([stored]) => stored.normalize() === path.normalize())
   return twins.length > 0 ? twins.map(([path, tag]) => ({ path, tag })) : [{ path, tag: tag! }]
 }

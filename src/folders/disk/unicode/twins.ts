@@ -41,7 +41,7 @@ type TwinSets = (path: string) => TwinSet
 
 export class Twins {
   readonly #deps: TwinsDeps
-  /** The queue spells a path differently from the index, as when a user created it meanwhile. */
+  /** True if a queued path is spelled differently in the index, as when a user has created it after it was queued. */
   #isQueueStale = false
   /** Paths that have left the index since the last listing. Queued paths below them have a spelling that is no longer known. */
   readonly #forgotten = new Set<string>()
@@ -67,7 +67,10 @@ export class Twins {
     })
   }
 
-  /** False if a queued path belongs to another spelling. The next listing of changes corrects that, unless contents differ. */
+  /**
+   * False if a queued change must not be applied: it is blocked by a twin with other content, or this disk spells its
+   * path differently. In the second case, the next listing of changes corrects the queue.
+   */
   admit({ path, tag }: Wanted): boolean {
     if (isBlocked(tag)) return false
     const isStale = this.#deps.spellings.local(path) !== path
@@ -130,7 +133,7 @@ export class Twins {
     const all = new Map<string, Wanted>()
     for (const changed of paths) {
       const twinSet = twinSets(changed)
-      // Twins that are no longer blocked leave the queue.
+      // First mark every spelling as absent, so that twins which are no longer blocked leave the queue.
       for (const path of [changed, ...twinSet.stored]) all.set(path, { path, item: undefined, tag: undefined })
       for (const wanted of wantedOf(twinSet)) all.set(wanted.path, wanted)
     }
@@ -195,7 +198,8 @@ export class Twins {
     const local = pathIn(directory, spellings.known(directory, name) ?? name)
     const tag = index.get(local)?.tag
     const indexed = tag === undefined ? [] : splitTag(local, tag).map(({ path }) => path)
-    // A directory goes first, as in any conflict. Otherwise the disk keeps what it has.
+    // The first twin is written to the disk. Prefer a directory, as in any conflict, and then the twin that the disk
+    // already has.
     const rankOf = ({ path, item }: Twin): number => 2 * Number(item.type === 'folder') + Number(indexed.includes(path))
     twins.sort((a, b) => rankOf(b) - rankOf(a))
     return { local, twins, stored: [...new Set([...twins.map(({ path }) => path), ...indexed])] }
@@ -235,7 +239,10 @@ function storedEditsOf(edit: Edit, twinSets: TwinSets): Edit[] {
   })
 }
 
-/** Where a new entry is stored: under existing spellings, and otherwise under those that it had before it was moved. */
+/**
+ * The stored path for a new entry. Each name keeps the spelling that the shared state already has for it. Failing that,
+ * it keeps its spelling in `origin`, the entry's path before a move.
+ */
 function storedPathOf(path: string, origin: string, twinSets: TwinSets): string {
   const { stored } = twinSets(path)
   if (stored.length > 0) return stored.find((one) => nameOf(one) === nameOf(origin)) ?? stored[0]!
