@@ -196,7 +196,7 @@ export function sha256Text(content: Uint8Array | string, encoding: 'binary' | 'h
   return hash('sha256', content, encoding)
 }
 
-// For short inputs, Node.js takes three times as long to return a Buffer as a string.
+// Gets the digest as a string and converts it: for short inputs, Node.js takes three times as long to return a Buffer.
 function hashed(name: string, bytes: Uint8Array): Uint8Array {
   return bytesOfText(hash(name, bytes, 'binary'))
 }

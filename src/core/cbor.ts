@@ -61,7 +61,8 @@ function putMap(map: Record<string, unknown>, at: number): number {
   const keys = Object.keys(map).sort((a, b) => a.length - b.length || (a < b ? -1 : 1))
   let next = putHead(major.map, keys.length, at)
   for (const key of keys) {
-    // Other keys may sort differently as bytes than as strings.
+    // Leave keys with other than ASCII word characters to the library: their bytes may sort differently than the
+    // strings.
     if (!/^\w+$/.test(key)) throw unusual
     next = put(map[key], putText(key, next))
   }
@@ -91,7 +92,7 @@ function putHead(kind: number, count: number, at: number): number {
   return at + 1 + width
 }
 
-/** The bytes that follow an item's first byte in the shortest encoding of a number. */
+/** How many bytes follow an item's first byte in the shortest encoding of `count`. */
 function widthOf(count: number): number {
   return count < 24 ? 0 : count < 2 ** 8 ? 1 : count < 2 ** 16 ? 2 : count < 2 ** 32 ? 4 : 8
 }
@@ -138,7 +139,7 @@ class Reader {
   }
 
   #list(length: number): unknown[] {
-    // The first push to an empty array allocates 17 slots, and most lists are shorter.
+    // Allocate short lists at their exact size. Growing an empty array allocates 17 slots, more than most lists need.
     const list: unknown[] = length <= 16 ? new Array(length) : []
     for (let index = 0; index < length; index++) list[index] = this.#item()
     return list

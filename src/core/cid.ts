@@ -17,7 +17,10 @@ export function cidFrom(bytes: Uint8Array): CID {
   return CID.decode(bytes)
 }
 
-/** The CID with which some bytes begin, and the rest of them. Shares and throws as `cidFrom` does. */
+/**
+ * Decodes the CID at the start of `bytes`, and returns it with the remaining bytes. As with `cidFrom`, the CID shares
+ * the input's memory, and an invalid CID throws.
+ */
 export function firstCid(bytes: Uint8Array): [CID, Uint8Array] {
   const length = 2 + multihashBytes
   const isUsual = bytes[0] === 1 && bytes[1]! < 0x80 && bytes[2] === sha256Code && bytes[3] === digestBytes

@@ -27,9 +27,9 @@ export const realRules: Rules = {
   issue,
   votesNeeded: (voters) => Math.floor(voters / 2) + 1,
 
-  // The counter is store-wide, so no count repeats even if a key's row is deleted. A new generation gives the store a
-  // new ID within a partition: a store that has handed a partition off no longer knows which of its dots are current
-  // there.
+  // The counter is shared by all keys of the store, so no count repeats even if a key's row is deleted. After handing a
+  // partition off, a store no longer knows which of its dots are current there. It therefore writes to that partition
+  // under a new ID, made by appending the generation (the number of hand-offs).
   nextDot({ store, generation, lastCount }) {
     return { store: generation === 0 ? store : `${store}~${generation}`, count: lastCount + 1 }
   },

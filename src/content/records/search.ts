@@ -28,8 +28,8 @@ export function isConclusive(group: Group, answers: ReadonlyMap<PeerId, Answer>)
 }
 
 /**
- * Asks the members that may have the key. `isExhaustive`: a write that a quorum acknowledged is among the answers, if
- * any member still has it.
+ * Asks the members that may have the key, except dead ones. If `isExhaustive` is true, the answers include every write
+ * that a quorum acknowledged and that some member still has.
  */
 export async function search(
   { membership, layouts }: SearchDeps,

@@ -124,8 +124,9 @@ function requireNoPolicy({ layouts }: ServeDeps, key: string): void {
 }
 
 /**
- * Refuses the ballots of compare-and-set.ts under a strict policy, or once there is a layout and all members support
- * layouts. Those ballots would bypass the registers (strict/registers.ts).
+ * Throws unless the older protocol (compare-and-set.ts) may be used for the key. Its ballots bypass the registers
+ * (strict/registers.ts), so it is refused for a key with a strict policy, and for all keys once a layout exists and
+ * every member supports layouts.
  */
 function requireOlderMembers(deps: ServeDeps, key: string): void {
   requireNoPolicy(deps, key)
@@ -146,8 +147,8 @@ export async function act(
       if (request.strict) requireComplete(deps.readiness)
       const partition = partitionOf(request.key)
       const isOwner = rings.isOwner(partition)
-      // Hide copies that could resurrect a removed key: after a long absence, those that this peer no longer owns, and
-      // in a search, a stand-in's copy that has already been delivered.
+      // If this peer is not an owner, its copy could bring back a removed key. Hide the copy if this peer has been away
+      // for long, or if this is a search and the copy was kept as a stand-in and has already been delivered.
       const isLeftover = request.isSearch && !replica.ownedBytesOf(request.key) && !replica.hints.ownersOf(request.key)
       const isHidden = !isOwner && (deps.readiness.wasAway || isLeftover)
       return {
@@ -181,7 +182,7 @@ export async function act(
     case 'fetch':
       return carry(request.keys, (key) => replica.ownedBytesOf(key))
     case 'drop':
-      // A register may still hold the value that the tombstone removed.
+      // Keep the tombstone of a key whose register has a value, which may be the one that the tombstone removed.
       return await dropHere(
         replica,
         request.keys.filter(([key]) => !deps.registers.hasValue(key)),
@@ -233,7 +234,7 @@ export async function issueHere(
 }
 
 // Stores the records that this peer owns or stands in for. A former owner stores nothing new, even if it still holds
-// the partition: the request only ensures that it knows of the ring change.
+// the partition. It is sent the request only to make sure that it knows that the ring has changed.
 async function putHere(
   deps: ServeDeps,
   { records, missing, tells, known }: Request & { type: 'put' },
@@ -242,7 +243,8 @@ async function putHere(
   const { replica, rings } = deps
   let isOwner = true
   const keep = async ([key, set]: Carried): Promise<Uint8Array | null> => {
-    // The sender counts this answer as a copy if its own `copies` makes this peer an owner.
+    // Also act as an owner if the sender's `copies` setting makes this peer one, because the sender then counts this
+    // answer as a stored copy.
     const isOwned = rings.isOwner(partitionOf(key)) || rings.isOwnerWith(partitionOf(key), copies)
     isOwner &&= isOwned
     if (!isOwned && missing.length === 0) return null

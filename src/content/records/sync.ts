@@ -51,7 +51,8 @@ export async function sendPartition(
     const other = theirs.get(key)
     if (!other || !sameBytes(other, hash)) differing.push(key)
   }
-  // A record with a hint may not have reached the owners yet, so its absence there does not mean that it was removed.
+  // With `known`, the peer accepts only keys that it already has, in case the others were removed. Exempt records with
+  // a hint: they may be missing there only because they have not been delivered yet.
   const isNew = (key: string) => !known || deps.replica.hints.ownersOf(key) !== undefined
   const bytesOf = (key: string) => deps.replica.ownedBytesOf(key)
   const fresh = [...batches(differing.filter(isNew), bytesOf)].map((records) => ({ records, known: false }))

@@ -48,14 +48,14 @@ export class TombstoneCollector implements Worker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { rings, replica, clock } = this.#deps
     const later: StepResult = whileActive(recordTimes.removalsEveryMs)
-    // During a hand-off, former owners may still have an older version.
+    // Delete nothing during a hand-off: a former owner may still have an older value, which would come back.
     if (rings.earlier.length > 0) return later
     const beforeMs = clock.nowMs() - times.removalsKeptMs
     const byPartition = new Map<number, Carried[]>()
     let count = 0
     for (const { partition, key, bytes } of replica.removedBefore(beforeMs)) {
       if (!this.#isPrimary(partition)) continue
-      // A register may still hold the value that the tombstone removed.
+      // Keep the tombstones of strictly written keys: a register may still hold the removed value.
       if (this.#deps.registers.hasValue(key) || decodeSet(key, bytes).seen.keys().some(isStrictStore)) continue
       byPartition.set(partition, [...(byPartition.get(partition) ?? []), [key, bytes]])
       if (++count === recordLimits.perMessage) break

@@ -69,11 +69,14 @@ export interface RemoveOptions extends Abortable {
   /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */
   onChosen?: (() => void) | undefined
   /**
-   * For a key that is read strictly: with three or more voters, the write may return before it is copied to the
-   * replicas.
+   * Lets a strict write return before it is copied to the replicas, if the key has three or more voters. Use it only
+   * for keys that are read strictly.
    */
   mayReturnChosen?: boolean | undefined
-  /** Called before a refusal if a minority of the voters may still have this write as their vote. */
+  /**
+   * Called before a strict write is refused, if a minority of the voters may have accepted it. See
+   * `Votes.eraseOutvoted`.
+   */
   onOutvoted?: (() => void) | undefined
 }
 
@@ -117,7 +120,7 @@ export interface Found {
 }
 
 export interface GetResult extends Found {
-  /** Answers that counted, and how many were wanted. */
+  /** The number of answers that counted toward `wanted`. */
   acks: number
   wanted: number
   from: Sources
@@ -136,7 +139,7 @@ export interface PutResult extends Pick<GetResult, 'older'> {
   version: string
   /** All siblings after this write; more than one is a conflict. */
   siblings: ShownSibling[]
-  /** Durable copies, and how many were wanted. */
+  /** The number of durable copies that counted toward `wanted`. */
   acks: number
   wanted: number
   from: Sources
@@ -157,7 +160,8 @@ export interface Recovery {
 
 export interface Voting {
   /**
-   * `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: until a recovery.
+   * `waiting`: some or all strict operations and commits fail until absent voters are back. `lost`: they fail until a
+   * recovery is run.
    */
   state: 'available' | 'waiting' | 'lost'
   voters: PeerId[]
@@ -246,7 +250,7 @@ export interface LocalRecord {
 export interface RecordsStatus {
   /** This store's ID, generated when it is opened with an empty table. */
   store: string
-  /** Keys that this peer holds as an owner, and as a stand-in. */
+  /** The number of keys that this peer holds as an owner, not as a stand-in. */
   keys: number
   keysStoodIn: number
   hints: number

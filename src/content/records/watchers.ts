@@ -12,7 +12,8 @@ import type { Found } from './types.ts'
 import { type SiblingSet, sameVersion, versionOf, weightOf } from './version.ts'
 
 /**
- * Versions may have gone unreported: `likely` when members come or go, `possible` when any record changes elsewhere.
+ * A warning that listeners may have missed versions. It is `likely` when members come or go, and `possible` when any
+ * record changes on another member.
  */
 export type Gap = 'likely' | 'possible'
 

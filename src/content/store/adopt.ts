@@ -21,7 +21,10 @@ export interface StorePlace {
   wasUsed?: boolean
 }
 
-/** `isLost`: the catalog is known to be lost, even if no file shows it. */
+/**
+ * Adds the intact blocks of all files to the catalog, and marks it as recovered if there were any. `isLost` marks it
+ * even if there were none: the caller knows that the catalog was lost.
+ */
 export async function adoptFiles(
   { catalog, files, log }: { catalog: Catalog; files: BlockFiles; log: Log },
   { isLost }: { isLost: boolean },
@@ -45,8 +48,9 @@ export async function adoptFiles(
 }
 
 /**
- * Adds a file's intact blocks to the catalog, unless they have another copy. Returns false if there are none, so that
- * the file may be deleted. A file with a read error is kept, because the disk may be able to read it later.
+ * Adds a file's intact blocks to the catalog, except those that already have an entry. Returns false if it added none,
+ * in which case the file may be deleted. Returns true for an unreadable file, so that it is kept: the disk may be able
+ * to read it later.
  */
 export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName): Promise<boolean> {
   if (isPack(name.fileId)) return await adoptPack(catalog, files, name)
@@ -55,7 +59,7 @@ export async function adopt(catalog: Catalog, files: BlockFiles, name: FileName)
   const bytes = await readable(files, name)
   if (bytes === 'unreadable') return true
   if (!bytes || !isIntact(key, bytes) || catalog.entry(key)) return false
-  // Its writer may have been killed before it synced the file.
+  // Sync the file before the catalog refers to it: the process that wrote it may have been killed before syncing.
   await files.syncShards([name])
   const { generation } = catalog
   await catalog.change(() =>

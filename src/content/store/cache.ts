@@ -28,7 +28,7 @@ export class Cache {
     return this.#counts.cachedBytes
   }
 
-  /** Wraps the writer of a cache lease. A full disk ends the caching, and not the read. */
+  /** Wraps the writer of a cache lease. If the disk is full, it stops storing blocks instead of failing the read. */
   writer(inner: BlockWriter, { isLasting }: LeaseOptions): BlockWriter {
     const recent = isLasting ? this.recent : undefined
     let isDiskFull = false
@@ -55,7 +55,8 @@ export class Cache {
         if (!isAdmitted) return
         await inner.put(block, options).catch(unlessFull)
         uncommittedBytes += block.bytes.byteLength
-        // Eviction cannot delete a block that the catalog does not list yet.
+        // Flush before uncommitted blocks take up much of the mounts' cache: eviction can delete only blocks that the
+        // catalog lists.
         if (!recent || uncommittedBytes < recent.bytesMax * (1 - storeLimits.evictFromPart)) return
         uncommittedBytes = 0
         await inner.flush(options).catch(unlessFull)

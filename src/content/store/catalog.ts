@@ -96,7 +96,7 @@ export class Catalog implements AsyncDisposable {
   readonly locations: FileLocations
   /** The tags of disks that cannot be read now. Their blocks stay listed, but `has` and `entry` do not show them. */
   readonly absentDisks = new Set<string>()
-  /** By tag, the bytes of the blocks on each added disk. */
+  /** The total size of the blocks on each added disk, by the disk's tag. */
   readonly #diskBytes = new Map<string, number>()
   /** Called after each deferred change, so that `drain` can follow if no commit does. */
   onDeferred = (): void => {}
@@ -112,12 +112,15 @@ export class Catalog implements AsyncDisposable {
   #isCurrent: boolean
   /** True from the loss of a catalog until the next collection that the user orders. */
   isRecovered: boolean
-  /** A counter that grows with every garbage collection and every lost block. Entries and leases are dated by it. */
+  /**
+   * A counter that grows with every garbage collection and every lost block. Entries and leases use it as their
+   * timestamp.
+   */
   generation: number
   readonly counts: Counts
   /**
-   * Whether `counts.heldBytes` is valid. False after an older potluck that does not track held blocks has written here,
-   * until a collection has recounted them.
+   * Whether `counts.heldBytes` is valid. An older potluck does not track held blocks, so after one has written to this
+   * catalog, this is false until a collection has recounted them.
    */
   knowsHeld: boolean
   /** The `held` flag of an entry is ignored if it was set before this generation. */
@@ -277,8 +280,9 @@ export class Catalog implements AsyncDisposable {
   }
 
   /**
-   * Defers work that only puts and removes `count` rows or roots. They are visible at once, and durable with the next
-   * commit.
+   * Runs `work`, which may only put and remove table rows or roots, `count` in all. The changes are visible at once,
+   * and durable with the next commit. Commits at once instead if too many changes are waiting or the format version has
+   * yet to be raised.
    */
   async defer(work: () => void, count: number): Promise<void> {
     if (!this.#isCurrent || this.#queue.length + count > storeLimits.deferredMax) return await this.change(work)
@@ -365,8 +369,8 @@ export class Catalog implements AsyncDisposable {
   }
 
   /**
-   * Within `change`: records a loss. It starts a new generation, which distinguishes blocks stored later from possible
-   * children of the lost one.
+   * Within `change`: records that a block was lost, and starts a new generation. Garbage collection can then tell the
+   * blocks stored before the loss, which may be children of the lost block, from later ones.
    */
   recordLoss(key: Uint8Array): void {
     void this.#losses.put(key, varintBytes(this.generation++))

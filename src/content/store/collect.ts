@@ -91,7 +91,8 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const marking = new Marking(deps, seededHash(collection), options)
   const incomplete = await markRoots(deps, marking)
   await updateLosses(deps, marking, threshold)
-  // Blocks recovered after the loss of the catalog have `since` 0.
+  // Unless the user ordered this collection, keep the blocks that were recovered after the loss of the catalog. They
+  // all have `since` 0.
   if (catalog.isRecovered && !options.isOrdered) marking.protectedUpTo = Math.max(marking.protectedUpTo, 0)
   const sweep = new BlockSweep(deps, marking, threshold)
   await sweep.run(options)
@@ -111,7 +112,8 @@ async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promis
   const mark = async (root: Root, isHeld: boolean) => {
     if (!(await marking.mark(root, isHeld))) incomplete.set(root.cid.toString(), root.cid)
   }
-  // Held roots first, so that shared nodes are walked once. The second pass takes every root, since `isHeld` may have changed.
+  // Mark held roots first, so that a node shared with other roots need not be walked again to mark it as held. The
+  // second pass does not skip them, because the result of `isHeld` may have changed in between.
   if (count) for (const root of pins.all()) if (count.isHeld(root.cid)) await mark(root, true)
   for (const root of pins.all()) await mark(root, count?.isHeld(root.cid) ?? false)
   for (let late = pins.takeLate(); late.length > 0; late = pins.takeLate())
@@ -131,7 +133,7 @@ async function updateLosses({ catalog }: CollectDeps, marking: Marking, threshol
     const keys = catalog.losses(after, storeLimits.collectBatchBlocks)
     if (keys.length === 0) return
     after = keys.at(-1)
-    // A loss during a lease may concern a root that does not exist yet.
+    // Keep the record of a loss that happened during a lease: the lease's owner may yet set a root above that block.
     await catalog.change(() => {
       for (const key of keys) if (catalog.lostIn(key)! < threshold) catalog.forgetLoss(key)
     })

@@ -158,7 +158,8 @@ export function nextCollectionMs(last: LastCollection, usage: Usage, wantedMs: n
   const { garbage, isUnderPressure } = usage
   const isWorthwhile =
     garbage.bytes >= worthwhileBytes(usage) || (isUnderPressure && garbage.pinsRemoved > last.garbage.pinsRemoved)
-  // A small change of a root can release any amount, which the estimate does not include.
+  // The garbage estimate does not cover replaced roots, although replacing one can release any amount. So if space is
+  // short, a replaced root also leads to a collection eventually.
   const haveRootsChanged = garbage.rootsReplaced > last.garbage.rootsReplaced
   return Math.min(
     wantedMs === undefined ? never : Math.max(wantedMs, after(times.collectSoonMs)),

@@ -11,7 +11,7 @@ export function tagOf(fileId: string): string {
   return /^[0-9a-f]/.test(fileId) ? homeTag : fileId.charAt(0)
 }
 
-/** A pack is a file of small blocks (disks/packs.ts). The catalog lists its blocks like those of a clone. */
+/** A pack is a file of small blocks (disks/packs.ts). Its blocks have catalog entries of kind `cloned`. */
 export function isPack(fileId: string): boolean {
   return fileId[1] === packMark
 }

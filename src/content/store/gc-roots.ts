@@ -98,13 +98,13 @@ export class GcRoots extends NamedRoots {
     const guarding = guarded.flatMap(({ name, root }) =>
       [...this.#guards].flatMap((one) => one(name, root, reason) ?? []),
     )
-    // Changes that no guard delays stay in the order of their calls.
+    // Wait only if a guard returned a promise, so that all other changes are applied in the order of their calls.
     if (guarding.length > 0) await Promise.all(guarding)
     this.#noteLate(edits)
     const releases = leaving.flatMap(({ name, hasData }) => (hasData && releaseOf(name, reason)) || [])
     const logRows = this.log.prepare(releases.map((one) => ({ ...one, subject: subject ?? one.subject })))
     const work = (): void => {
-      // A collection may have begun while the writer was syncing files.
+      // Note the roots again: a collection that began while the writer was syncing files has cleared `#late`.
       if (writer) this.#noteLate(edits)
       for (const { name, root, metadataOnly } of edits) {
         if (root) void pins.put(keyOf(name), bytesOf(root, true, this.#clock.nowMs(), metadataOnly))
@@ -182,7 +182,7 @@ function keyOf(name: string | CID): Uint8Array {
 function parsePin(value: Uint8Array): Pin {
   const { value: recursive, next } = readVarint(value, 0)
   const { value: addedMs, next: at } = readVarint(value, next)
-  // A copy: the database may reuse the memory that it lends.
+  // Copy the CID's bytes, because the database may reuse the memory of `value`.
   return {
     cid: CID.decode(new Uint8Array(value.subarray(at))),
     recursive: recursive > 0,

@@ -70,7 +70,8 @@ export class DiskHomeWatch implements HomeWatch {
 
   requireBlocks(): void {
     this.requireCatalog()
-    // A missing directory was deleted and will be recreated. A dangling symbolic link means that its disk is absent.
+    // A missing `blocks` is no error: it was deleted and will be recreated. A dangling symbolic link is one, because
+    // the disk that it points to is absent.
     const isThere = lstatSync(this.#blocks, { throwIfNoEntry: false }) !== undefined
     if (isThere && tryStat(this.#blocks)?.dev !== this.#blocksDisk)
       this.#fail(`${this.#blocks} is no longer on the disk where potluck opened it`)

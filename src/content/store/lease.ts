@@ -4,7 +4,8 @@
 import type { Lease, LeaseOptions } from '../../core/ports.ts'
 
 /**
- * Kept minimal: every gateway request takes a lease, and further allocations would cost more than reading a small file.
+ * A lease allocates nothing but itself. Every gateway request takes one, and further allocations would cost more than
+ * reading a small file.
  */
 export class StoreLease implements Lease {
   readonly reason: string

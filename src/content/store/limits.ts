@@ -23,11 +23,9 @@ export const storeLimits = {
   recentBytes: 2e9,
   /** The least size that a block counts as in the mounts' cache. This bounds its index to about 1% of `cache.size`. */
   recentBlockBytesMin: 16 * 1024,
-  /**
-   * Eviction from the mounts' cache begins at `evictFromPart` of its size, so that reads need not wait. It shrinks the
-   * cache to `evictToPart`, which frees enough to justify a collection.
-   */
+  /** Eviction from the mounts' cache begins when this part of it is full, early enough that reads need not wait. */
   evictFromPart: 0.9,
+  /** Eviction shrinks the mounts' cache to this part of its size, which frees enough to justify a collection. */
   evictToPart: 0.7,
   /** Roughly what a block costs in the catalog besides its bytes. */
   entryBytes: 128,
@@ -66,7 +64,7 @@ export const storeLimits = {
   hashedBlocksMax: 4_096,
   /** Pooled 1 MiB buffers that can be lent: enough for one writer's blocks in flight and its read-ahead. */
   lentBlocksMax: 22,
-  /** When space is short, the estimated garbage triggers a collection only from 1/100 of the store's size on. */
+  /** When space is short, garbage triggers a collection only once it reaches the store's size divided by this. */
   collectPart: 100,
   /** The smallest batch of block files checked for existence. It detects an emptied directory in a few milliseconds. */
   filesCheckedMin: 256,
@@ -81,9 +79,15 @@ export const storeLimits = {
 } as const
 
 export const storeTimes = {
-  /** Deferred changes get a commit of their own when none has been added for this long. The disk is still spinning then. */
+  /**
+   * Deferred changes are committed once no further change has been deferred for this long. That is soon enough that the
+   * disk has not spun down.
+   */
   deferredMs: 10_000,
-  /** Reads wait this long for an eviction, and then bypass the cache. Slower evictions take at most a fifth of the time. */
+  /**
+   * A read waits at most this long for an eviction, and then bypasses the cache. Evictions that last longer are spaced
+   * out so that they take at most a fifth of the time.
+   */
   evictionWaitMs: 750,
   /** How long the blocks of a file that could not be read are not offered. */
   missingFileMs: 60_000,

@@ -93,8 +93,8 @@ export class FileLocations {
   }
 
   /**
-   * Adds a location, or adds `uses` bits to an existing one. It replaces another block of the same offset and length.
-   * The file must have a row.
+   * Adds a location, or adds `uses` bits to an existing one. If another block was recorded at the same offset and
+   * length of the file, this one replaces it. The file must have been recorded with `putFile`.
    */
   put(row: LocationRow): void {
     this.#mayHaveAny = true

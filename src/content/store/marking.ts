@@ -24,7 +24,10 @@ export interface MarkingDeps {
   aliases?: Pick<Aliases, 'get'>
 }
 
-/** How a node has been walked. A walk sets its own flag and those of the walks that it makes unnecessary. */
+/**
+ * Flags for the ways in which a node has been walked. A walk also sets the flags of the walks that it makes
+ * unnecessary: a full walk covers a metadata walk, and a held walk covers one that is not held.
+ */
 const walked = { metadata: 1, full: 2, heldMetadata: 4, heldFull: 8 }
 
 function flagsOf(isFull: boolean, isHeld: boolean): number {
@@ -40,7 +43,10 @@ export class Marking {
   /** The nodes already walked. This map is exact, because skipping a node by mistake would drop its children. */
   readonly #nodes: FlagMap
   #steps = 0
-  /** Blocks that the store has had since this generation or earlier may be below a lost node; -1 if no node is lost. */
+  /**
+   * Blocks first stored in this generation or earlier must be kept, because they may be descendants of a lost node. -1
+   * if no node is lost.
+   */
   protectedUpTo = -1
   /** Absent nodes of pins that have no loss record yet, by the text of their key. */
   readonly unrecordedLosses = new Map<string, Uint8Array>()
@@ -83,8 +89,8 @@ export class Marking {
   }
 
   /**
-   * Queues the plaintext of a sealed block. Returns true if the store has its own copy of the plaintext, so that the
-   * ciphertext is not needed.
+   * If `cid` is a sealed block with an alias, queues its plaintext for marking. Returns true if the plaintext is in the
+   * store itself (not just in a user's file), so that the ciphertext need not be kept.
    */
   #isReplaced(cid: CID, waiting: CID[]): boolean {
     const hidden = this.#deps.aliases?.get(cid)?.hidden
@@ -105,7 +111,8 @@ export class Marking {
     } catch (error) {
       signal?.throwIfAborted()
       if (codeOf(error) === 'CORRUPT' && !catalog.listed(key)) return this.#absent(key, root)
-      // Possibly temporary, such as too many open files: this collection deletes nothing.
+      // The node's children are unknown, and the error may be temporary (such as too many open files). Protect all
+      // blocks, so that this collection deletes nothing.
       this.protectedUpTo = Number.POSITIVE_INFINITY
       return false
     }
@@ -116,7 +123,7 @@ export class Marking {
         if (!skipRaw || link.code !== codecs.raw) waiting.push(secret ? hide(link, secret) : link)
       return true
     } catch {
-      // Nothing can have been fetched through a block that cannot be decoded.
+      // The block cannot be decoded, so no children were ever fetched through it, and none need protection.
       return root.isNamed
     }
   }
@@ -125,7 +132,8 @@ export class Marking {
     const { catalog } = this.#deps
     const lostIn = catalog.lostIn(key)
     if (lostIn === undefined && root.isNamed) return true
-    // A pin was complete when it was made, so this node was lost under an older potluck that recorded no losses.
+    // A pin was complete when it was made, so its node was lost even if there is no record of that: an older potluck
+    // recorded no losses. Have the loss recorded now.
     if (lostIn === undefined) this.unrecordedLosses.set(textOf(key), key)
     this.protectedUpTo = Math.max(this.protectedUpTo, lostIn ?? catalog.generation)
     return false

@@ -25,7 +25,7 @@ export class MemoryDisk {
   readonly files = new Map<string, FileName & { bytes: Uint8Array }>()
   /** Files whose bytes are durable, and whose names are not yet. */
   readonly unnamed = new Map<string, FileName & { bytes: Uint8Array }>()
-  /** By path, the machine's other disks. */
+  /** The machine's other disks, by path. */
   readonly volumes = new Map<string, MemoryVolume>()
   /** The writes in flight. Each function applies the part of its write that may survive a power loss. */
   readonly underway = new Set<() => void>()
@@ -33,7 +33,7 @@ export class MemoryDisk {
   filesMade = 0
   /** Grows with every crash. */
   life = 0
-  /** Grows with durable changes other than those of tables, so that a checker can skip an unchanged disk. */
+  /** Counts durable changes, except changes to tables. A checker uses it to skip a disk that has not changed. */
   changes = 0
 
   /** Loses what is not durable. Stores that are open on the disk can no longer write; open another one. */
@@ -114,8 +114,9 @@ export function openMemoryDisk(
 interface Change {
   map: MemoryMap<unknown, never>
   text: string
-  /** `value` is undefined for a removal, and `before` is undefined for a new key. */
+  /** The new value; undefined for a removal. */
   value: unknown
+  /** The previous value; undefined for a new key. */
   before: unknown
 }
 
@@ -221,7 +222,7 @@ class MemoryEnvironment implements Environment {
 
   #keep(name: string, text: string, value: unknown): void {
     const { maps } = this.#session.disk
-    // Tables have nothing to do with blocks, and change all the time.
+    // Do not count changes to tables: they say nothing about blocks, and happen all the time.
     if (name !== 'tables') this.#session.disk.changes++
     const durable = maps.get(name) ?? new Map<string, unknown>()
     maps.set(name, durable)
@@ -237,7 +238,10 @@ function undo(changes: Change[], to: number): void {
 /** The number of pooled block buffers. It is small, since a simulation opens hundreds of stores. */
 export const lentInMemoryMax = 2
 
-/** Bytes are durable after `write`, but their name only after `syncShards`, as with files. */
+/**
+ * Simulated block files. As on a real disk, a file's name is durable only after `syncShards`. Its bytes are durable
+ * after `write`.
+ */
 class MemoryBlockFiles implements BlockFiles {
   readonly #session: DiskSession
   readonly #userFile: UserFile

@@ -46,7 +46,7 @@ export class MemoryMap<Value, Key> implements OrderedMap<Value, Key> {
   }
 
   put(key: Key, value: Value): void {
-    // A copy, as a database makes one: the caller may use its buffer again.
+    // Copy the value as a real database does, because the caller may reuse its buffer.
     const copy = value instanceof Uint8Array ? (new Uint8Array(value) as Value) : value
     this.#change(this.#keys.textOf(key), copy)
   }

@@ -426,7 +426,8 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   }
 
   #discard(unreadable: Listed[]): Promise<Listed[]> {
-    // A collection or a move to another disk unlists a copy before it deletes its file.
+    // Ignore blocks whose catalog entry has been removed or now names another copy. Their files are not lost: a
+    // collection or a move to another disk changes the entry first and then deletes the file.
     const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
     if (failed.length > 0) this.onDamage(failed.length)
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }

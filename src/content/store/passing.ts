@@ -44,7 +44,8 @@ export class PassingReader {
 
   /** Undefined if the block must be read the ordinary way. The caller must release the block's buffer. */
   async read(cid: CID, { isPassing }: Passing = {}): Promise<Block | undefined> {
-    // Only raw blocks: the decoded links of other blocks point into their buffer, and outlive the read.
+    // Only raw blocks may use a pooled buffer. The decoded links of other blocks point into the buffer, and are still
+    // in use after it is released.
     if (cid.code !== codecs.raw) return undefined
     const lent = await this.unverified(cid)
     if (lent && isPassing === 'rehashed') this.#found.delete(lent.place)

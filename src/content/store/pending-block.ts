@@ -16,7 +16,8 @@ export type PendingBlock =
 
 /**
  * Enters a block in the catalog, within a transaction, and returns the files to delete. If another writer has stored
- * the block meanwhile, that copy stays, unless it is on an absent disk or only a reference, or the new one is a clone.
+ * the block meanwhile, the existing copy normally stays. The new copy replaces it if the new one is in a clone, or if
+ * the existing one is on an absent disk or only a reference to a user's file.
  */
 export function applyPendingBlock(
   catalog: Catalog,

@@ -61,7 +61,10 @@ export class RecentBlocks {
     return this.#uses.size > 0 && (this.#uses.get(rowOf(key))?.order ?? 0) > this.#evictedOrder
   }
 
-  /** Records a read of a stored block. A block that is not in this cache yet joins it only if that evicts nothing. */
+  /**
+   * Records a read of a stored block. A block that is not in this cache yet is added if it fits without an eviction,
+   * unless it is held for the cluster or is only in a user's file.
+   */
   touch(cid: CID): void {
     const { catalog } = this.#deps
     const known = this.#uses.get(rowOf(cid.multihash.bytes))
@@ -108,8 +111,9 @@ export class RecentBlocks {
     const stuck: [string, Use][] = []
     for (const [row, use] of this.#uses) {
       if (use.order > evictedOrder) break
-      // Generation 0 means that the block was only ever cached. If it survived, a root keeps it, such as that of a
-      // group whose copy is not proven yet. Keep counting it, or reading could add such blocks without limit.
+      // Generation 0 means that the block was only ever cached. If it survived the collection, some root keeps it, for
+      // example a group whose copy is not proven yet. Keep counting it against the cache's size, or reading could add
+      // such blocks without limit.
       const entry = use.isLeaf ? catalog.listed(Buffer.from(row, 'base64url')) : undefined
       if (entry?.generation === 0 && !catalog.countsAsHeld(entry)) stuck.push([row, use])
       else this.#set(row, undefined)

@@ -28,7 +28,7 @@ export class StoreReferences implements References {
   readonly #locations: FileLocations
   readonly #userFiles: UserFiles
   readonly #clock: Clock
-  /** By file ID, until when a file that could not be read is taken as missing. */
+  /** For each file that could not be read, by file ID: the time until which it counts as missing. */
   readonly #missing = new Lru<string, number>(storeLimits.missingFilesMax)
   /** Locations whose removal has not been committed yet. */
   readonly #removing = new Set<string>()
@@ -40,7 +40,7 @@ export class StoreReferences implements References {
     this.#locations = catalog.locations
     this.#userFiles = userFiles
     this.#clock = clock
-    // An arbitrary start, so that a peer that never runs for long still checks all files.
+    // Start at an arbitrary file, so that all files are checked eventually even if the peer never runs for long.
     this.#tidiedUpTo = fileIdOf(String(clock.nowMs()))
   }
 

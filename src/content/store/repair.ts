@@ -14,8 +14,8 @@ interface RepairDeps extends RewriteDeps {
 }
 
 /**
- * Repairs or unlists the failed copies, and returns those that were still listed. A block that has been fetched again
- * meanwhile is left alone.
+ * Repairs each failed copy, or else removes it from the catalog as lost. Returns the copies that were repaired or
+ * removed. A block that has been fetched again meanwhile is left alone.
  */
 export async function discard(deps: RepairDeps, failed: Listed[]): Promise<Listed[]> {
   const { catalog, files, onLost } = deps

@@ -66,7 +66,10 @@ export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly 
   }
 }
 
-/** Reads blocks and rewrites them. One that cannot be read is left out: reading it has recorded its loss, unless its disk is absent. */
+/**
+ * Reads blocks and rewrites them, skipping unreadable ones. The failed read has already recorded such a block as lost,
+ * unless its disk is absent.
+ */
 export async function move(deps: MoveDeps, some: readonly Listed[]): Promise<Listed[]> {
   const read = new Map<Listed, Copy>()
   await eachOf(some, storeLimits.fileWritesMax, async (listed) => {

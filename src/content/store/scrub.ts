@@ -72,7 +72,7 @@ export class Scrub implements Worker {
     // An idle peer scrubs only once per `times.batchEveryMs`, so read that far ahead to finish the cycle in time.
     const aheadMs = this.#deps.activities && this.#cycle.upTo ? times.batchEveryMs : 0
     const waitMs = untilDueMs(this.#cycle, store.stats().bytes, nowMs + aheadMs)
-    // Wall time may jump, and timers stand still while a machine sleeps.
+    // Check again after at most `scrubPollMs`, because wall time may jump, and timers stop while a machine sleeps.
     if (waitMs > 0) return whileActive(Math.min(waitMs, storeTimes.scrubPollMs))
     const { blocks, bytes, problems, upTo } = await store.examine(this.#cycle.upTo, { signal })
     for (const { cid, problem } of problems) this.#report(cid, problem)

@@ -5,7 +5,10 @@ import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
 
 const unsupported = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EISDIR', 'EBADF']
-/** Write access to a directory can be denied although files may be created in it. */
+/**
+ * Errors from opening a directory for writing, which some systems require for a sync. That can be denied even where
+ * files may be created in the directory.
+ */
 const noWriteAccess = ['EPERM', 'EACCES', 'EBUSY']
 
 /** Rethrows file system errors, except those that only mean that the directory cannot be synced here. */

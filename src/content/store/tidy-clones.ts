@@ -42,7 +42,8 @@ async function tidy(deps: MoveDeps, { fileId, isUnneeded, isLost }: Thinned, { s
     }
     // Never delete a clone in which the catalog still lists a block.
     if (catalog.clones.has(fileId)) return
-    // A block that was unreadable may be readable again, and this may be its only copy.
+    // If a block in the clone was unreadable, try to adopt it before deleting the file: it may be readable again, and
+    // this may be its only copy.
     if (!(isLost && (await adopt(catalog, files, name)))) await files.remove([name])
   }
   await catalog.change(() => catalog.clones.clearNote(fileId))

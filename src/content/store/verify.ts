@@ -90,7 +90,7 @@ export async function findMissingFiles(
   return { missing: await missingAmong({ catalog, files }, batch, { signal }), upTo: batch.at(-1)?.key }
 }
 
-/** The blocks whose files are gone, or have another size. */
+/** The blocks whose files are gone or have the wrong size. Blocks on absent disks are not included. */
 export async function missingAmong(
   { catalog, files }: { catalog: Catalog; files: BlockFiles },
   batch: readonly Listed[],
@@ -131,7 +131,7 @@ export async function verify(deps: VerifyDeps, { signal, onProgress }: Abortable
   return verified
 }
 
-/** One problem for each unreadable disk that has blocks. Its CID is that of the disk's first block. */
+/** One problem for each unreadable disk that has blocks, reported under the CID of the disk's first block. */
 async function absentDisks(catalog: Catalog): Promise<Problem[]> {
   const tags = new Set(catalog.absentDisks.values().filter((tag) => catalog.bytesOn(tag) > 0))
   const problems: Problem[] = []

@@ -32,7 +32,7 @@ interface WaitingLocation {
   use: number
 }
 
-/** A commit starts when this many bytes in memory, bytes in files, or blocks are waiting. */
+/** A commit starts when this many bytes are waiting in memory, or when one of the next two limits is reached. */
 const commitBytes = storeLimits.writeBytesMax / 4
 const commitFileBytes = 4 * storeLimits.writeBytesMax
 const commitBlocks = storeLimits.writeBlocksMax / 4
@@ -44,7 +44,10 @@ export interface WriterDeps {
   files: SpreadFiles
   reader: Reader
   references: Pick<StoreReferences, 'record' | 'removeOutdated'>
-  /** With `isHeld`, written and touched blocks count as held for the cluster. `newBytes` sums those not held before. */
+  /**
+   * The writer's lease. With `isHeld`, written and touched blocks count as held for the cluster, and the writer adds to
+   * `newBytes` the size of each that was not held before.
+   */
   leased: { readonly generation: number; readonly isHeld: boolean; readonly isCache?: boolean; newBytes: number }
   /** Called when blocks may have moved from an older clone to a new one. */
   onCloned?: () => void
@@ -68,8 +71,9 @@ export class StoreWriter implements BlockWriter {
   #waitingBytes = 0
   /** Bytes in written files that await their commit. Bounding them limits what a crash loses of a long fetch. */
   #waitingFileBytes = 0
-  /** Accepted bytes that are still in memory, and accepted blocks and locations that are not committed yet. */
+  /** The bytes of accepted blocks that are still in memory. */
   #underwayBytes = 0
+  /** The number of accepted blocks and locations that are not committed yet. */
   #underwayBlocks = 0
   readonly #fileWrites = new Set<Promise<void>>()
   /** Blocks whose files are being written. */
@@ -158,8 +162,8 @@ export class StoreWriter implements BlockWriter {
     const entry = this.#catalog.entry(key)
     if (!entry || (entry.kind === 'reference' && entry.broken)) return false
     if ('fileId' in entry) this.#disks.add(tagOf(entry.fileId))
-    // Nothing to record if the block is only being cached, or has or will get the current generation, which protects
-    // it.
+    // There is nothing to record if this writer only caches, or if the current generation protects the block: either
+    // its entry has that generation already, or a waiting touch will set it.
     if (this.#isFresh(entry) || this.#waiting.has(name)) return true
     this.#underwayBlocks++
     // The new generation takes effect with the commit. Until then, protect the block explicitly.
@@ -173,7 +177,8 @@ export class StoreWriter implements BlockWriter {
     await abortable(Promise.all(this.#fileWrites), signal)
     this.#commit(rows)
     await abortable(this.#commits, signal)
-    // With `rows`, the commit has checked the disks itself. Rows that were written must not be reported as failed.
+    // Fail if a disk with this writer's blocks has gone. With `rows`, the commit checked that before writing them, and
+    // a second check could report a failure although the rows were written.
     if (!rows && this.#hasLostDisk) this.#fail(diskGone())
     this.#throwFailure()
   }

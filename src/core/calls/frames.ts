@@ -216,8 +216,8 @@ export class FrameWriter {
 }
 
 /**
- * A batch is written after this many microtask turns without a new frame. The promise chains that produce consecutive
- * frames take fewer turns.
+ * A batch is written after this many microtask turns without a new frame. That is enough for the promise chain that
+ * produces the next frame, if there is one, to finish.
  */
 const quietTurns = 8
 const gatherTurnsMax = 64

@@ -23,8 +23,9 @@ export class AcceptRounds {
   }
 
   /**
-   * `isFinal`: the caller does not wait for the replicas, so voting first would only add latency. `onRejected` is also
-   * called for rejections that arrive after the round has ended.
+   * Asks the voters to accept `proposal`. Set `isFinal` if the caller will not wait for the replicas: this member then
+   * votes in parallel with the others, since voting first would only add latency. `onRejected` is called for every
+   * rejection, even one that arrives after the round has ended.
    */
   async run(
     quorum: Quorum,

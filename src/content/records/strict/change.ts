@@ -46,8 +46,8 @@ export function strictWrites({ seen }: SiblingSet, lineage: string): number {
 
 export class Change {
   /**
-   * Proposals of this write that were sent to a voter and not rejected. At zero no voter has the write, so no other
-   * proposer can complete it.
+   * How many votes this write may have received: the proposals sent to voters, minus the rejections. At zero no voter
+   * has the write, so no other proposer can complete it.
    */
   possibleVotes = 0
   readonly #rules: Rules
@@ -64,8 +64,9 @@ export class Change {
   }
 
   /**
-   * True if the write may return before the replicas have it. That needs at least three voters: with two, each may
-   * answer reads from its replica alone, and a single voter waits for a second copy.
+   * True if the write may return as soon as it is chosen, before the replicas have it. The request must allow this, and
+   * the key must have at least three voters. With two, either may answer reads from its own replica alone; with one,
+   * the write has to wait for a second copy.
    */
   returnsChosen(voters: number): boolean {
     return this.#request.mayReturnChosen === true && voters >= 3
@@ -87,7 +88,8 @@ export class Change {
     if (mustExist && isRemoved(value))
       return { value, result: new RecordsError('NAME_NOT_FOUND', `'${shownKey(key)}' does not exist`) }
     if (expected && !matches(value, expected)) return { value, result: mismatch(key, value) }
-    // The write also replaces plain writes that a policy kept out of the value.
+    // Under a strict policy, the replicas may hold plain writes that are not part of `value`. Count them as seen, so
+    // that this write replaces them too.
     const current = { ...versionOf(value), seen: joined(value.seen, replicated.seen) }
     const write = await sign(expected ? current : (context ?? current))
     const store = strictStoreOf(lineage)

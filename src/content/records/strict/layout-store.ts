@@ -156,7 +156,7 @@ export class LayoutStore {
     this.onChange()
   }
 
-  /** Switches to a chosen layout if its stamp (see `stampOf`) is higher than that of the current one. */
+  /** Switches to a chosen layout if it has a higher stamp (see `stampOf`) than the current layout. */
   adopt(layout: Layout): Promise<void> {
     return this.#turns.run(async () => {
       if (stampOf(layout) <= this.#stamp) return
@@ -188,7 +188,10 @@ export class LayoutStore {
     })
   }
 
-  /** Nothing is written afterwards: a late answer must not carry this layout into the next cluster's table. */
+  /**
+   * Waits for pending writes and refuses further ones. Otherwise a late answer could save this layout after the peer
+   * has joined another cluster.
+   */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#turns.run(async () => {})

@@ -33,7 +33,7 @@ export class LayoutWorker implements Worker {
     this.#wake = wake
   }
 
-  /** `view`: the ring or a local setting has changed, not only a member's liveness. */
+  /** Set `view` if the ring or a local setting has changed, rather than just a member's liveness. */
   wake({ view }: { view: boolean }): void {
     this.#attempts = 0
     if (view) this.#changedMs = this.#deps.clock.monotonicMs()
@@ -66,8 +66,9 @@ export class LayoutWorker implements Worker {
   }
 
   /**
-   * Gives the layout a moment to follow a recent membership change, and tries to create the first layout if there is
-   * none.
+   * Tries to bring the layout up to date, until `strictTimes.followMs` after `sinceMs` (by default, the last membership
+   * change). If there is no layout yet, tries to create one for that long from now. Does nothing while some member's
+   * potluck lacks support for layouts.
    */
   async catchUp(signal: AbortSignal | undefined, sinceMs = this.#changedMs): Promise<void> {
     const { layouts, reconfigurer, clock, random } = this.#deps
@@ -117,9 +118,9 @@ export class LayoutWorker implements Worker {
   }
 
   /**
-   * Tries to update the layout after a change of presence. Returns the absent members that the update waits for
-   * (possibly none), or undefined if the caller need not wait. Absent members matter only while this machine still has
-   * to give up its vote.
+   * Tries to update the layout after a change of presence. Returns undefined if the caller need not wait for the
+   * update, and otherwise the offline members that delay it (possibly none). The caller has to wait for offline members
+   * only if this machine still has a vote that it should give up.
    */
   async followPresence(signal: AbortSignal | undefined): Promise<PeerId[] | undefined> {
     const { layouts, membership, reconfigurer, clock } = this.#deps
@@ -139,7 +140,10 @@ export class LayoutWorker implements Worker {
     return isGivingUp || (!reconfigurer.obstacle && layouts.current && absent.length === 0) ? absent : undefined
   }
 
-  /** Whether strict operations are in use. Assumed if there are sleepers, which keep no registers and cannot know. */
+  /**
+   * Whether strict operations are in use. Always true in a cluster with sleepers, because a sleeper keeps no registers
+   * and so cannot tell.
+   */
   #isInUse(): boolean {
     const { layouts, membership, registers } = this.#deps
     const hasSleepers = membership.view().members.some(({ sleeps }) => sleeps)
@@ -151,7 +155,10 @@ export class LayoutWorker implements Worker {
     return electorateOf(membership.view()).members.some(({ peer }) => peer === membership.self)
   }
 
-  /** False if absent members are enough to explain why a majority cannot be reached. */
+  /**
+   * Whether it is worth checking if the majority is lost for good. False if the layout is up to date and some voter has
+   * not proven its membership to this peer: that voter's absence may explain the failure.
+   */
   mayBeLost(): boolean {
     const { membership } = this.#deps
     return (
@@ -168,8 +175,8 @@ export class LayoutWorker implements Worker {
   }
 
   /**
-   * True if the layout matches this member's vote, voter ID and `copies`. The member list does not show the last two,
-   * so only this member notices when they change.
+   * True if the layout lists this member with its current voter ID and `copies`, or omits it if it should not vote. The
+   * member list shows neither the ID nor `copies`, so only this member notices when they change.
    */
   #isOwnEntryCurrent(): boolean {
     const { layouts, membership, rings } = this.#deps

@@ -49,7 +49,10 @@ export const layout = row('layout', {
 })
 export type Layout = TypeOf<typeof layout>
 
-/** Every ballot of a layout outranks all ballots of earlier layouts, so promises need not move with a partition. */
+/**
+ * Every ballot of a layout outranks all ballots of earlier layouts. Promises therefore need not be copied when a
+ * partition gets new voters.
+ */
 export type Ballot = readonly [layout: number, round: number, proposal: string]
 export const ballot = tuple<Ballot>('ballot', count('layout'), count('ballot'), text('proposal', 64))
 export const noBallot: Ballot = [0, 0, '']
@@ -66,8 +69,8 @@ export function highest<T extends readonly [Ballot, unknown]>(accepted: readonly
 const digits = (value: number, length: number): string => value.toString(36).padStart(length, '0')
 
 /**
- * Creates a lineage ID. It sorts above its ancestor's; given equal numbers of recoveries, the lineage created earlier
- * sorts higher.
+ * Creates a lineage ID. IDs sort by the number of recoveries, so the new one is higher than `ancestor.lineage`. Of two
+ * with the same number of recoveries, the one created earlier is higher.
  */
 export function newLineage(ancestor: Layout | undefined, nowMs: number, unique: string): string {
   const recoveries = ancestor ? Number.parseInt(ancestor.lineage.slice(0, 3), 36) + 1 : 0
@@ -100,7 +103,7 @@ export function majority(owners: readonly PeerId[]): Group {
   return { owners, need: majorityOf(owners.length) }
 }
 
-/** The fewest owners that share a member with every majority. */
+/** The smallest quorum of `owners` that is sure to overlap every majority of them. */
 export function blocking(owners: readonly PeerId[]): Group {
   return { owners, need: Math.ceil(owners.length / 2) }
 }
@@ -115,8 +118,8 @@ export function deciders(voters: Voters): Group {
 }
 
 /**
- * The voters that strict operations need, during a transition also the previous ones, and how many may be absent
- * whatever the key.
+ * The voters, and how many of them may be absent while every key still has its quorum. During a transition, a second
+ * entry gives the same for the previous voters.
  */
 export function toleranceOf({ voters, previous }: Layout): { voters: readonly PeerId[]; absentMax: number }[] {
   const of = (all: Voters, { owners, need }: Group) => ({
@@ -194,8 +197,8 @@ export function strictPolicyOf(policies: readonly Policy[], key: string): Policy
 }
 
 /**
- * The policies of the next layout. Reverting a strict prefix removes its entry, unless a shorter strict prefix covers
- * it.
+ * The policies of the next layout, with `prefix` set to `isStrict`. Making a strict prefix non-strict removes its
+ * entry. If a shorter strict prefix covers it, it gets a non-strict entry instead, as an exception.
  */
 export function withPolicy({ policies, number }: Layout, prefix: string, isStrict: boolean): Policy[] {
   const others = policies.filter((policy) => policy.prefix !== prefix)

@@ -90,8 +90,9 @@ export class StrictOperations {
   }
 
   /**
-   * Lists keys, and makes a strict read of each that has a strict policy. Throws QUORUM_UNAVAILABLE only if the prefix
-   * itself has such a policy.
+   * Lists keys, and makes a strict read of each that has a strict policy. If `r` is 'one' or such a read finds no
+   * majority, the entry is marked `stale`. If `prefix` itself has a strict policy, a missing majority throws
+   * QUORUM_UNAVAILABLE instead.
    */
   async list(prefix: string, options: ListOptions): Promise<Listed> {
     const { layouts } = this.#deps
@@ -153,8 +154,9 @@ export class StrictOperations {
   }
 
   /**
-   * The members whose potluck does not support layouts. They force the older protocol on a key unless it has a strict
-   * policy. Rejects an impossible level before anything is written.
+   * The members whose potluck does not support layouts; if there are any, the caller uses the older protocol. Empty for
+   * a key with a strict policy, which never uses it. Throws first if `asked.level` is impossible, so that nothing gets
+   * written.
    */
   async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
     const { layoutWorker, layouts, coordinator } = this.#deps

@@ -141,12 +141,12 @@ export class Proposer {
   async #attempt(operation: Operation, layout: Layout): Promise<Chosen | undefined> {
     const { key, change, signal, isUnanimous } = operation
     const { registers, clock } = this.#deps
-    // The previous owners keep their votes until the transition ends.
+    // Retry a unanimous ballot after the transition. Until then, the previous owners keep votes that it cannot replace.
     if (isUnanimous && layout.previous) return undefined
     const [stamp, quorum] = [stampOf(layout), this.#owners(layout, key)]
     const isFinal = change?.returnsChosen(quorum.owners.length) === true && this.#matchesRing(layout)
-    // With `isFinal` (a write to a bucket), the caller has just reached a majority, so an older prepared ballot will
-    // do.
+    // A prepared ballot normally expires. With `isFinal` (a write to a bucket) it may be of any age, because the caller
+    // has just reached a majority.
     const prepared = this.#takePrepared(layout, key, isFinal ? Number.POSITIVE_INFINITY : strictTimes.preparedMs)
     if (!prepared) operation.round = Math.max(operation.round, registers.promisedRound(layout, key)) + 2
     const ballot: Ballot = prepared?.ballot ?? [layout.number, operation.round, `${this.#id}${this.#proposals++}`]
@@ -156,7 +156,8 @@ export class Proposer {
     if (!observed) return undefined
     const { value, replicated } = observed
     const step = change ? await change.apply(value, replicated, layout.lineage) : { value, result: value }
-    // An earlier proposal of this change could still be chosen, unless a higher ballot is.
+    // Skip the accept round if the value is already chosen and this change has proposed nothing. Otherwise an earlier
+    // proposal of the change could still be chosen later, which only choosing a higher ballot prevents.
     if (observed.isChosen && !change?.wasProposed && !isUnanimous) return { ...observed, ...step, need: quorum.need }
     const request: Request = {
       type: 'propose',
@@ -227,15 +228,15 @@ export class Proposer {
     let replicated = replicas.reduce((a, b) => rules.merge(a, b))
     const since = strictPolicyOf(layout.policies, key)?.since
     const ignoresPlain = latest !== undefined && since !== undefined && latest[0][0] >= since
-    // After a recovery, a member without a vote may be the only one that has the last value.
+    // If no register has a value, ask the non-voters too: after a recovery, one of them may have the only copy.
     const mayBeElsewhere = !latest && hasNonVoters(membership.view())
     if (!ignoresPlain && (mayBeElsewhere || !this.#matchesRing(layout) || answers.some(({ isPartial }) => isPartial)))
       replicated = rules.merge(replicated, await this.#readReplicas(operation, latest !== undefined))
     const value = ignoresPlain || includes(registered, replicated) ? registered : rules.merge(registered, replicated)
     const voters = quorum.owners.filter((peer) => queried.answers.has(peer))
     const agreeing = voters.filter((peer) => isLatest(queried.answers.get(peer)?.accepted?.[0]))
-    // A transition can copy a value to a majority although it was never chosen. Copies have an earlier layout or round
-    // 0.
+    // A majority with the same ballot shows that the value was chosen only if they voted for it, because a transition
+    // also copies values that were never chosen. A copy's ballot has an earlier layout or round 0.
     const isAgreed = !latest || (latest[0][0] === layout.number && latest[0][1] > 0 && agreeing.length >= quorum.need)
     const isPublished = replicas.every((set) => includes(set, value))
     return { value, replicated, isChosen: isAgreed && value === stored, isPublished, voters }

@@ -200,9 +200,9 @@ export class Reconfigurer {
   /** One ballot. The layout that is chosen, if any, may be another member's proposal. */
   async #choose(current: Layout | undefined, proposal: Layout): Promise<void> {
     const { layouts, membership, random } = this.#deps
-    // Member lists can differ before the first layout, so founding is unanimous: members whose lists overlap then
-    // cannot choose different layouts. The cluster's first machine is on every list, and so need not wait for members
-    // without a vote.
+    // Before the first layout, members may have different member lists. Founding therefore needs every member on the
+    // list to agree, so that two members whose lists overlap cannot choose different layouts. The cluster's first
+    // machine is on every list, so when it proposes, it needs only the proposed voters.
     const view = membership.view()
     const founders = (hasNonVoters(view) && !layouts.isFounder ? view.members : proposal.voters).map(({ peer }) => peer)
     const quorums = [current ? deciders(current.voters) : { owners: founders, need: founders.length }]

@@ -75,8 +75,9 @@ export class Registers {
   }
 
   /**
-   * True if this replica has every acknowledged strict write of a key. That is known only with exactly two voters,
-   * since a write then needs both, once the replica has caught up with what was chosen before they became the voters.
+   * True if this replica is sure to have every acknowledged strict write of a key. This member must be one of exactly
+   * two voters, so that no write can succeed without it. Its replica must also have caught up with the values that were
+   * chosen before these two became the voters.
    */
   hasAllAcknowledged(key: string): boolean {
     const { layouts, replica, verifier } = this.#deps
@@ -89,8 +90,8 @@ export class Registers {
     if (!accepted) return true
     const [proposed, stored] = [verifiedSet(verifier, key, accepted[1]), replica.read(key)?.set ?? emptySet]
     if (includes(stored, proposed)) return true
-    // One write may have been interrupted when the other voter went away. It was not acknowledged, since the replica
-    // lacks it.
+    // The register may be one write ahead of the replica if that write was interrupted when the other voter went
+    // offline. That is harmless: the replica lacks the write, so it was never acknowledged.
     const [number, round] = accepted[0]
     return (
       number === layout.number &&
@@ -137,7 +138,8 @@ export class Registers {
       if (!this.#votes(layout.voters, partitionOf(key))) throw notVoter()
       const { promised } = this.#load(layout, key)
       const proposed = verifiedSet(verifier, key, set)
-      // A proposer that skipped the prepare round has not seen plain writes made since its last ballot.
+      // A proposer that skipped the prepare round has not seen plain writes made since its last ballot. Reject its
+      // value if this replica has such a write.
       const isOutdated = isUnprepared && !includes(proposed, replica.read(key)?.set ?? emptySet)
       if (isOutdated || compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
       const next: Register = { lineage: layout.lineage, promised: successor(ballot), accepted: [ballot, set] }
@@ -174,13 +176,16 @@ export class Registers {
     return { type: 'registers', entries, more: false }
   }
 
-  /** Stores a value that a previous owner had accepted, unless a higher ballot is here. */
+  /**
+   * Stores a value that a previous owner had accepted, unless this register has a value of the same or a higher ballot.
+   */
   takeOver(stamp: string, key: string, accepted: AcceptedSet): Promise<void> {
     return this.#turns.run(key, async () => {
       const layout = this.#deps.layouts.require(stamp)
       const register = this.#load(layout, key)
       if (!accepted) return
-      // A copy must not pass for a vote in this layout. It ranks below those votes, and above all earlier ones.
+      // A copied value must not be mistaken for a vote cast here in this layout. If its ballot belongs to this layout,
+      // store it under round 0, which ranks below this layout's votes and above all earlier ones.
       const rank: Ballot = accepted[0][0] < layout.number ? accepted[0] : [layout.number, 0, '']
       if (compareBallots(rank, register.accepted?.[0] ?? noBallot) <= 0) return
       verifiedSet(this.#deps.verifier, key, accepted[1])

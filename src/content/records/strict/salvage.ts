@@ -43,8 +43,9 @@ export async function salvageVotes(
 }
 
 /**
- * Adds the writes of a vote whose dots the replicas have not seen. They get dots of a new `store`: an absent member may
- * have the write that won under the same dot, and a merge would then drop both. Pure.
+ * Adds to `replicated` the writes of `voted` whose dots it has not seen. They get new dots under `store`, an unused ID.
+ * If the vote lost, an absent member may have the winning write under the original dot, and merging two writes with one
+ * dot would drop both. Pure.
  */
 export function withVote(replicated: SiblingSet, voted: SiblingSet, store: StoreId): SiblingSet {
   return voted.siblings

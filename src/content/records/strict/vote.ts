@@ -66,7 +66,7 @@ export async function vote<T extends Answer['type']>(
       const answer = await askVoter(peer, { timeoutMs })
       if (answer.type === 'rejected') {
         rejections.push(answer.round)
-        // A new ballot is quicker than waiting for a voter that may be down.
+        // After a rejection, wait only briefly for the other voters. One may be down, and a new ballot is quicker.
         cancelTimer ??= clock.timer(recordTimes.tickMs, decided.resolve)
       } else answers.set(peer, expect(answer, type))
       if (!firstMissed()) decided.resolve()

@@ -129,7 +129,10 @@ export class DiskChanges {
     return disk
   }
 
-  /** True if the disk keeps its blocks despite its removal: it is the home directory, and no other disk is left. */
+  /**
+   * True if the disk's blocks stay in place although it is being removed. That happens when it is the home directory
+   * and no other disk is left.
+   */
   #isStaying(disk: StoreDisk): boolean {
     return this.#deps.disks.assigned(disk.place.tag).includes(disk)
   }
@@ -192,7 +195,7 @@ export class DiskChanges {
   async #empty(disk: StoreDisk, listeners: ReadonlySet<Reporting>): Promise<Removed> {
     const { catalog, disks, files, clock, alone, signal } = this.#deps
     const removed = { path: disk.place.path, movedBytes: 0, lostBytes: 0 }
-    // A file that the catalog does not list may be the only copy.
+    // First adopt the files that the catalog does not list, so that they are moved too. One may be a block's only copy.
     await this.adoptFiles(disk)
     while (!this.#isStaying(disk) && disks.usedBytes(disk) + disk.pendingBytes > 0) {
       this.#requireRemoving(disk)

@@ -9,7 +9,7 @@ import { storeLimits, storeTimes } from '../limits.ts'
 import { HangDetector } from './hang-detector.ts'
 import type { DiskHost, DiskPlace, Volume } from './host.ts'
 
-/** The blocks of a `readonly` disk still count as stored. Those of a `missing` or `failed` disk do not. */
+/** Blocks on a `readonly` disk still count as stored. Blocks on a `missing` or `failed` disk do not. */
 export type DiskState = 'ok' | 'readonly' | 'missing' | 'failed'
 
 interface Health {
@@ -145,7 +145,7 @@ export class StoreDisk {
   async #examine(): Promise<Health> {
     const { host, clock, store } = this.#deps
     const { place } = this
-    // Reading the marker would not reveal a hang, because the system may serve it from its cache.
+    // Ask the hang detector first. Reading the marker would not reveal a hang, because the system may have cached it.
     if (this.#silence.hangs) return silent
     const marker = await host.marker(place.path)
     if (marker?.disk !== place.id) {

@@ -24,14 +24,18 @@ export interface DiskStatus {
   why?: string | undefined
   isHome: boolean
   /**
-   * Whether the disk is meant to receive new blocks. Once there are added disks, the home directory must be added too.
+   * Whether the disk is meant to receive new blocks. Once there are added disks, this is true for the home directory
+   * only if it was added as a disk too.
    */
   isInUse: boolean
   isRemoving: boolean
   /** The size limit that the user has set. */
   sizeBytes?: number | undefined
   usedBytes: number
-  /** Free and total space within `sizeBytes`. Both are 0 for a disk that cannot be read. */
+  /**
+   * The free space within the limit of `sizeBytes`; 0 for a disk that cannot be read. `totalBytes` follows the same
+   * rules.
+   */
   freeBytes: number
   totalBytes: number
   /** Other added paths on its file system. */
@@ -96,7 +100,7 @@ export class Disks {
     return this.#registry.disks.length > 0
   }
 
-  /** What the disks can hold together, present or not; undefined without disks. */
+  /** The total capacity of the added disks, including missing ones; undefined if none is added. */
   get offeredBytes(): number | undefined {
     return this.areUsed ? this.#registry.disks.reduce((sum, disk) => sum + disk.offeredBytes, 0) : undefined
   }
@@ -146,7 +150,7 @@ export class Disks {
     )
   }
 
-  /** The room for new blocks; undefined without disks. */
+  /** The room for new blocks on the added disks that are writable; undefined if none is added. */
   async space({ mayBeOld = false }: { mayBeOld?: boolean } = {}): Promise<DiskSpace | undefined> {
     if (!this.areUsed) return undefined
     if (!mayBeOld) await this.check()

@@ -33,7 +33,10 @@ export interface Registry {
 export interface Marker {
   disk: string
   store: string
-  /** The home directory that last used the disk. This tells copies of a home directory apart, which share `store`. */
+  /**
+   * The home directory that last used the disk. It tells a home directory from a copy of it, which has the same
+   * `store`.
+   */
   home: string
 }
 

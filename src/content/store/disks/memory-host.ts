@@ -8,8 +8,9 @@ import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
 export interface MemoryVolume {
   totalBytes: number
   fault?: 'unmounted' | 'dead' | 'readonly' | undefined
-  /** `marker` and `tag` are set when the volume is added as a disk. */
+  /** Set when the volume is added as a disk. */
   marker?: Marker | undefined
+  /** The tag that the volume got when it was added as a disk. */
   tag?: string | undefined
 }
 

@@ -34,8 +34,9 @@ export class SpreadFiles implements BlockFiles {
   }
 
   /**
-   * Writes small blocks as packs, and enters each block in `places`, so that the caller knows the files even after a
-   * failure. Blocks assigned to the home directory are left out, because the caller stores them in the catalog.
+   * Writes small blocks as packs, and records each block's location in `places`. If one pack fails, the caller thus
+   * still knows which others were written. Blocks assigned to the home directory (all of them, without added disks) are
+   * not written and get no location: the caller stores them in the catalog.
    */
   async pack<T extends Packable>(blocks: readonly T[], places: Map<T, Packed>): Promise<void> {
     if (!this.isSpread) return
@@ -92,7 +93,10 @@ export class SpreadFiles implements BlockFiles {
     }
   }
 
-  /** Tries each disk in turn. Only one on the same file system as the file can clone it; others cache their refusal. */
+  /**
+   * Tries each writable disk that is not slow. Only a disk on the file's own file system can clone it. The others
+   * remember their failure and skip that file system from then on.
+   */
   async clone(path: string): Promise<Clone | undefined> {
     if (!this.isSpread) return await this.#disks.home.files.clone(path)
     for (const disk of this.#disks.writable().filter(({ isSlow }) => !isSlow)) {
@@ -143,7 +147,8 @@ export class SpreadFiles implements BlockFiles {
 
   async readInto(bytes: Uint8Array, name: FileName, offset: number): Promise<number | undefined> {
     const disk = this.#diskOf(name)
-    // Skip a slow disk. This read cannot be abandoned, because it would overwrite the buffer later.
+    // Do not read from a slow disk. The caller could not give up waiting, because the read would still fill the buffer
+    // later, when it may hold something else.
     return disk?.isSlow ? undefined : await disk?.files.readInto(bytes, name, offset)
   }
 
@@ -183,7 +188,8 @@ export class SpreadFiles implements BlockFiles {
   }
 
   /**
-   * Tolerates errors on added disks: a file that cannot be deleted now is an orphan, which a later collection finds.
+   * Applies `change` to a disk's files. Skips an added disk that is not `ok`, and ignores an added disk's errors except
+   * HOME_GONE. A file that could not be deleted remains as an orphan, which a later collection finds.
    */
   async #changing(disk: StoreDisk | undefined, change: (files: BlockFiles) => Promise<void>): Promise<void> {
     if (disk === this.#disks.home) return await change(disk.files)
@@ -195,7 +201,10 @@ export class SpreadFiles implements BlockFiles {
   }
 }
 
-/** Retries a failed read once, since the disk may have been missing for the read and back for the check after it. */
+/**
+ * Reads from an added disk; undefined if the file is missing or the disk is unreadable. After a failure it checks the
+ * disk and, if that is readable, retries once: the disk may have been gone only during the read.
+ */
 async function readFrom<T>(
   disk: StoreDisk | undefined,
   read: (files: BlockFiles) => Promise<T | undefined>,

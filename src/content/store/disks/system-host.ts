@@ -77,7 +77,7 @@ export class SystemDiskHost implements DiskHost {
   async isUsedBy(home: string, disk: string): Promise<boolean> {
     const theirs = (await readJson(join(home, copyName)).catch(() => undefined)) as Partial<Registry> | undefined
     if (!theirs?.disks?.some(({ id }) => id === disk)) return false
-    // A bind mount shows one home directory at two paths.
+    // Make sure that `home` is not this peer's own home directory, which a bind mount can show at a second path.
     const [one, other] = await Promise.all([stat(home, { bigint: true }), stat(this.home, { bigint: true })])
     return one.dev !== other.dev || one.ino !== other.ino
   }
