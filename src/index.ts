@@ -57,7 +57,7 @@ export { version } from './peer/home/version.ts'
  * Throws ALREADY_RUNNING, HOME_BUSY, HOME_INVALID, CONFIG_INVALID, PORT_IN_USE and others.
  */
 export async function createPeer(options: CreatePeerOptions = {}): Promise<Peer> {
-  // The caller may change its options while the peer is loading.
+  // Copy the options first, since the caller may change them while the peer is loading.
   const given = snapshotOf(options)
   return await (await import('./interfaces/library/open.ts')).open(given)
 }

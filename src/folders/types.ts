@@ -15,7 +15,7 @@ export type Item =
   | {
       type: 'file'
       cid: CID
-      /** The size of the content, and of all its blocks. Repeated blocks count each time. */
+      /** The size of the content. `dagBytes` is the size of all its blocks, counting a repeated block each time. */
       sizeBytes: number
       dagBytes: number
       /** Permission bits. */
@@ -31,9 +31,12 @@ export type Item =
 export interface Wanted {
   /** Below the folder's root, levels separated by `/`. */
   path: string
-  /** Undefined: remove it. A directory that is not empty stays. */
+  /** Undefined if the path is to be removed. A directory that is not empty stays. */
   item: Item | undefined
-  /** An opaque version ID for a later edit. The same tag at the same path means the same item. */
+  /**
+   * An opaque ID of this version, which a later `Edit` gives as `before`. The same tag at the same path means the same
+   * item.
+   */
   tag: string | undefined
 }
 
@@ -53,21 +56,30 @@ export interface Edit {
   copyOfMs?: number | undefined
   /** `now` may be damaged: it is kept as a version that was never current, and nothing else changes. */
   isSuspect?: boolean | undefined
-  /** The origin of a renamed `now`. Another edit, in this batch or an earlier one, removes or replaces it there. */
+  /**
+   * For a rename, the old path and version of `now`. Another edit, in this batch or an earlier one, removes or replaces
+   * the entry at that path.
+   */
   from?: TaggedPath | undefined
   /** Further origins of a directory that this disk has merged from several Unicode forms. */
   alsoFrom?: readonly NonNullable<Edit['from']>[] | undefined
-  /** `now` is the version `before`, and is written again only to link it to `from`. Nothing happens if that version has ended. */
+  /**
+   * `now` is already stored as the version `before`, and is written again only to record that it was renamed from
+   * `from`. Nothing happens if that version is no longer current.
+   */
   isLate?: boolean | undefined
-  /** `now` is another file or directory than the one at the path, and is written even if the two are equal. */
+  /**
+   * `now` is a different file or directory that has taken over the path. It is written even if it equals the item that
+   * it replaces.
+   */
   isDistinct?: boolean | undefined
-  /** Of a new path: the nearest directory above it that has a version on this disk. */
+  /** Set for a new path: the nearest directory above it that has a version on this disk. */
   within?: TaggedPath | undefined
 }
 
 /** The changes that a disk has to apply. */
 export interface Changes {
-  /** The state that they lead to. */
+  /** The ID of the state that the changes lead to. */
   root: string
   /** `wanted` is the complete list: any other synchronized entry on the disk must be removed. */
   isAll: boolean
@@ -141,13 +153,19 @@ export interface PathVersion {
 /** What a disk looks up in the shared state before it reports local changes. */
 export interface SharedLookup {
   readonly folderId: string
-  /** Throws FOLDER_PAUSED until the state and these files have arrived. `saved` gives content that need not be read. */
+  /**
+   * Reads the shared ignore files. Throws FOLDER_PAUSED until the state and those files have arrived. `saved` returns
+   * the caller's copy of a file's content, which then need not be read.
+   */
   ruleFiles(options: Abortable & { saved?: (cid: CID) => Uint8Array | undefined }): Promise<SharedRuleFile[]>
   /** Resolves when the states that can be reached are merged, and the machine that shares the folder has listed its files. */
   untilListed(options: Abortable): Promise<void>
   /** The retained versions of some names in a directory, newest first. */
   versionsIn(directory: string, names: readonly string[]): Promise<Map<string, PathVersion[]>>
-  /** The edits that delete these directories' S3 markers, which no disk has and which would bring a directory back. */
+  /**
+   * The edits that delete these directories' S3 markers. Markers are never written to a disk, so a scan cannot report
+   * their deletion, and one that remained would bring its directory back.
+   */
   markerDeletions(directories: readonly string[]): Promise<Edit[]>
   /** True if the state includes the writes that a tag names, even if they were replaced since. */
   hasSeen(tag: string): boolean
@@ -180,7 +198,7 @@ export interface DiskOptions {
   lean?: boolean | undefined
   /** Queries the shared state. Without it only local ignore files apply, and all existing files count as new. */
   shared?: SharedLookup | undefined
-  /** Notified of changes in the directory. Without it scans never pause. */
+  /** Tracks whether the directory is idle, and is notified of its changes. Without it, periodic scans never pause. */
   activity?: Activity | undefined
   /** The watcher can lose events without notice, so scans never pause. */
   scansAlways?: boolean | undefined
@@ -203,7 +221,7 @@ export interface DiskStatus {
   why?: string | undefined
   /** Why local changes cannot be recorded now. */
   failure?: string | undefined
-  /** True while something is to be written or removed that has not failed, or is being tried again. */
+  /** True while files remain to be written or removed. A file that has failed counts only while it is being retried. */
   isWriting?: boolean
   /** Why the last step of writing files failed as a whole, for example because the store's disk is full. */
   writeError?: unknown
@@ -226,7 +244,7 @@ export interface DiskStatus {
   localChanges?: readonly LocalChange[]
   held?: Held | undefined
   comparison?: Comparison
-  /** When every file was last checked by `stat`, and by its hash. */
+  /** When all files were last checked with `stat`. `rehashedAtMs` is when their hashes were last checked. */
   scannedAtMs?: number | undefined
   rehashedAtMs?: number | undefined
   volumes?: readonly Volume[]
@@ -244,7 +262,10 @@ export interface Deselecting {
   waitingFor: 'scan' | 'copies' | 'removal'
 }
 
-/** A file system of a folder; `path` is its mount point in the folder, and empty for that of the root. */
+/**
+ * A file system within a folder's directory. `path` is its mount point in the folder, or empty for the file system that
+ * has the folder's root.
+ */
 export interface Volume extends Capabilities {
   path: string
 }

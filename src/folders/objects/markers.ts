@@ -28,7 +28,10 @@ export function emptyDirectoryIn(row: Row | undefined): Entry[] {
   return !row || row.below?.items ? [] : row.live.filter(({ item }) => item.type === 'folder')
 }
 
-/** The row of the marker that a directory implies, if it does. `stored`: the row that the map has for the marker. */
+/**
+ * The row of the marker that an empty directory implies; undefined if `directory` is not an empty directory. `stored`
+ * is the marker's row in the map, whose earlier versions the result keeps.
+ */
 export function impliedMarker(directory: Row | undefined, stored: Row = emptyRow): Row | undefined {
   const [entry] = emptyDirectoryIn(directory)
   if (!entry) return undefined

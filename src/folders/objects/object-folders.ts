@@ -28,8 +28,8 @@ export interface ObjectFoldersDeps extends Omit<CommitterDeps, 'onStaged' | 'sto
 }
 
 /**
- * How soon an index follows a change, so that a listing has little to catch up on; and how often the indexes of closed
- * folders are removed.
+ * `indexMs`: the delay before indexes are updated after a change. It is short, so that a listing has little to catch up
+ * on. `idleMs`: how often idle workers run, and so how often the indexes of closed folders are removed.
  */
 const [indexMs, idleMs] = [2_000, 600_000]
 

@@ -133,7 +133,7 @@ export class ObjectIndex {
       yield hasVersions
         ? { put: `versioned/${row}`, value: entries.encode({ key, object: undefined }) }
         : { delete: `versioned/${row}` }
-      // A version that becomes current again keeps its date.
+      // Index the current object from its S3 version, so that a version that becomes current again keeps its date.
       const { current } = await KeyVersions.of(nodes, now, key)
       const object = current && (infoOf(current) as ObjectInfo)
       if (object) yield putOf(object)
@@ -149,14 +149,15 @@ export class ObjectIndex {
     for await (const some of this.#folder.state.nodes.differences(before?.names, now?.names))
       for (const [name, one, other] of some) {
         const names = [...above, name]
-        // A stored marker may replace an implied one, or the reverse.
+        // A stored marker has the same key as an implied one, and either may replace the other. So delete an implied
+        // marker before the directory's entries are indexed, and add one after them.
         const [went, came] = [one, other].map((row) => markerOf(names, row))
         if (went && !came) yield { delete: `live/${rowOf(went.key)}` }
         if (one?.below || other?.below) yield* this.#changes(one?.below, other?.below, names, top)
         if (came) yield putOf(came)
         const key = keyOfPath(names)
         if (key === undefined || key.length > keyBytesMax) continue
-        // A key with a long segment can correspond to several paths.
+        // A key with a long segment can correspond to several paths, so look up the row that the key resolves to.
         const current = longNamesIn(key).length > 0 ? (await placeOfKey(this.#folder.state.nodes, top, key)).row : other
         const [row, object] = [rowOf(key), objectIn(key, current)]
         if (object) yield putOf(object)

@@ -2,11 +2,14 @@
 // src/folders/limits.ts.
 
 export const offlineLimits = {
-  /** The number of lists that the files are hashed into, a prime. A change rewrites one: 16 kB with 100,000 files. */
+  /**
+   * The number of lists that the selected files are hashed into; a prime. A changed file rewrites only its own list,
+   * which takes 16 kB in a selection of 100,000 files.
+   */
   lists: 251,
   /**
-   * The size of a batch of files that are fetched together. The status advances, and changes are noticed, between
-   * batches.
+   * Files are fetched in batches, limited by this count and by `batchBytes`. The status advances, and changes to the
+   * folder are noticed, between batches.
    */
   batchFiles: 512,
   batchBytes: 64 * 1024 ** 2,

@@ -35,7 +35,10 @@ interface Missing {
   sizeBytes: number
 }
 
-/** The path that selects every file. A folder without a directory needs it, since no selection means no files there. */
+/**
+ * The path that selects every file. A folder without a directory needs it, because such a folder keeps no files if it
+ * has no selection.
+ */
 export const wholeFolder = '.'
 
 export class OfflineFiles implements FolderDisk {

@@ -21,7 +21,7 @@ export const offlineState = (pins: Store['pins'], id: string): CID | undefined =
 export class OfflineRoots {
   readonly #store: Store
   readonly #prefix: string
-  /** CIDs by path. As base64 they take a fraction of the memory of CID objects. */
+  /** Each list maps paths to CIDs. The CIDs are base64 strings, which take far less memory than CID objects. */
   readonly #lists = Array.from({ length: offlineLimits.lists }, () => new Map<string, string>())
   readonly #changed = new Set(this.#lists.keys())
 

@@ -30,7 +30,10 @@ export class Arrival {
     for (const wake of this.#waiting.splice(0)) wake()
   }
 
-  /** Called after each attempt to merge all announced states; `isExpected` if there are any. True if the wait is over. */
+  /**
+   * Called after each attempt to merge the states that other machines have announced. `isExpected` says that at least
+   * one state is announced. Returns true if the wait is over.
+   */
   afterRound({ hasState, isExpected }: { hasState: boolean; isExpected: boolean }): boolean {
     if (hasState || (!isExpected && this.#waitedMs >= folderLimits.firstStateMs)) this.complete()
     return this.#isComplete

@@ -100,7 +100,7 @@ export class ContentFetcher implements BlockReader {
     try {
       return await work(open.session)
     } catch (error) {
-      // A failed session would fail all later requests too.
+      // Stop sharing this session: once it has failed, it would fail all later requests too.
       if (this.#open === open) this.#open = undefined
       throw error
     } finally {

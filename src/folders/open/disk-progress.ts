@@ -27,7 +27,10 @@ export class DiskProgress {
    * is not durable, so a disk that was behind when the last process ended gets a full comparison.
    */
   readonly #edited = new Set<string>()
-  /** Paths that an unfinished pass has listed. It may have written them, so they too may differ from that state. */
+  /**
+   * Paths that an unfinished pass has listed for writing. It may have written them already, so they too may differ from
+   * the last fully written state.
+   */
   readonly #listed = new Set<string>()
   #isUnsure: boolean
 
@@ -43,7 +46,7 @@ export class DiskProgress {
     return { root: cid?.toString() ?? '', isAll, wanted: this.#wanted(top, { ...options, isAll }) }
   }
 
-  /** Records a locally edited path. Beyond `changedPathsMax` that is needless, because everything is compared. */
+  /** Records a locally edited path. Stops at `changedPathsMax` paths, because the next pass then compares all paths. */
   noteEdited(path: string): void {
     if (this.#edited.size < folderLimits.changedPathsMax) this.#edited.add(path)
   }
@@ -56,7 +59,8 @@ export class DiskProgress {
     await roots.keepDone(known)
     this.#isUnsure = false
     if (known.equals(this.target)) this.#listed.clear()
-    // Edits made meanwhile belong to a later state.
+    // Forget the edited paths only if the written state is still the present one. Otherwise some of the edits may
+    // belong to a later state.
     if (known === present) this.#edited.clear()
   }
 
@@ -72,7 +76,8 @@ export class DiskProgress {
         yield isMarker(wanted.path, wanted.item) ? { path: wanted.path, item: undefined, tag: undefined } : wanted
       }
     } catch (error) {
-      // Superseded states are not repaired, so the next pass makes a full comparison.
+      // The lost block may belong to a superseded state, and those are never repaired. Make the next pass a full
+      // comparison, which does not read that state.
       if (codeOf(error) === 'NOT_FOUND' || codeOf(error) === 'CORRUPT') this.#isUnsure = true
       throw error
     }

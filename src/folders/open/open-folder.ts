@@ -84,7 +84,10 @@ export class OpenFolder implements AsyncDisposable {
   readonly replication: FolderReplication
   /** Snapshots and mass changes. */
   readonly kept: SnapshotParts
-  /** Whether the cluster has this folder's definition. Undefined until checked; false in another cluster. */
+  /**
+   * Whether the cluster has this folder's definition. Undefined until checked. It is false if, for example, this
+   * machine has joined another cluster.
+   */
   isKnown: boolean | undefined
   /** Tracks whether the folder's state and records are idle. Its directory has a separate `Activity`. */
   readonly activity: Activity | undefined
@@ -246,19 +249,20 @@ export class OpenFolder implements AsyncDisposable {
     return this.#subscriber.refresh(signal)
   }
 
-  /** The cluster's records; those of a private folder are encrypted. */
+  /** Access to the cluster's records. For a private folder, the records are encrypted. */
   get records(): OpenFolderDeps['records']['access'] {
     return this.#deps.records.access
   }
 
   /**
-   * Merges the newest reachable states. Does nothing for a folder with a directory, whose workers merge them. Throws
-   * FOLDER_PAUSED if no state is reachable.
+   * Merges the newest reachable states. Does nothing if the folder is paused, if this machine has lost access to it, or
+   * if it has a directory (its workers then do the merging). Throws FOLDER_PAUSED if no state is reachable.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options
     if (isPaused || path !== undefined || this.access === 'none') return
-    // This machine may have been the last to close the folder.
+    // A view first merges the state that was kept when the folder was closed here. If this machine was the last to
+    // close the folder, it may have the only copy of that state.
     const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
     if (closed) await this.state.join(closed, { signal })
     await this.#subscriber.catchUp(signal)
@@ -283,8 +287,8 @@ export class OpenFolder implements AsyncDisposable {
   }
 
   /**
-   * Merges the other machines' states and publishes the result. For private folders: false if the folder has a state,
-   * but none of its states is in the groups yet.
+   * Merges the other machines' states and publishes the result; used for private folders. Returns false if the folder
+   * has a state, but none of its states is in the groups yet.
    */
   async takeOver(signal: AbortSignal): Promise<boolean> {
     await this.mergeHeads(signal)

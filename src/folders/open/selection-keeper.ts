@@ -13,7 +13,7 @@ import { readState, type SharedState } from '../state/state.ts'
 import type { SelectionKeeper } from '../types.ts'
 import { formsOf } from './selection.ts'
 
-/** `keep` also changes `options.only`. */
+/** The returned keeper's `keep` stores the new selection and also assigns it to `options.only`. */
 export function selectionKeeper(
   { table, store }: { table: Table; store: BlockReader },
   shared: SharedState,

@@ -118,7 +118,7 @@ function behindHere({ state, options }: OpenFolder, on: DiskStatus): Behind | un
     return files > 0 || on.isWriting
       ? { ...here, files, bytes, why: why ?? 'selected files are being fetched' }
       : undefined
-  // Any file may have changed while the peer was stopped.
+  // Count this machine as behind until the scan ends, since any file may have changed while the peer was stopped.
   if (on.state === 'scanning') return { ...here, files, bytes, why: 'its directory is being scanned' }
   // Nothing needs writing if there is no state, or if the folder is send-only.
   const isWritten = state.root === '' || options.mode === 'send' || state.done === state.root

@@ -91,6 +91,6 @@ async function* blocksOf(
       yield leaf
     }
   } catch {
-    // Not all of it is here yet.
+    // Part of the file is not stored here yet. Count only the leaves that were found so far.
   }
 }

@@ -64,7 +64,10 @@ class DecryptingSession implements FetchSession {
   readonly #inner: Session
   readonly #signal: AbortSignal | undefined
   readonly #arrivals = new Arrivals()
-  /** Pending requests: `#wanted` by the plaintext's multihash, `#awaited` by that of the requested sealed block. */
+  /**
+   * The pending requests, by the multihash of the plaintext. `#awaited` finds the same requests by the multihash of the
+   * sealed block that was asked for.
+   */
   readonly #wanted = new Map<string, Wanted>()
   readonly #awaited = new Map<string, Wanted[]>()
   #unnamed: Wanted[] = []
@@ -175,7 +178,8 @@ class DecryptingSession implements FetchSession {
       ),
       this.#signal,
     )
-    // Of several names, try those that a member has first: a block sealed under an earlier key may have been released.
+    // If a block has several sealed names, first try the names whose blocks some member stores: a block sealed under an
+    // earlier key may have been released.
     const ambiguous = names.filter(({ length }) => length > 1).flat()
     const absent = new Set(ambiguous.length > 0 ? (await groups.probe(ambiguous, options)).absent : [])
     const local: Wanted[] = []

@@ -72,7 +72,10 @@ class HiddenBlocks implements BlockStore {
     return isSealed(cid) ? this.#sealed : this.#store
   }
 
-  /** Removes the hidden name from error messages, since they are passed on to other readers. */
+  /**
+   * Runs `read` with the block's hidden name. In an error message, that name is replaced with the CID, because errors
+   * are passed on to the folder's other readers.
+   */
   async #read<T>(cid: CID, read: (store: BlockStore, name: CID) => Promise<T>): Promise<T> {
     const name = this.hide(cid)
     try {

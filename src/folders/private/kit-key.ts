@@ -20,7 +20,10 @@ const prefix = 'potluckkit1-'
 const groupBytes = 5
 export const addressBytesMax = 255
 const charactersMax = 4_000
-/** What follows the key on the printed page, which may be pasted whole. No key has a comma. */
+/**
+ * Matches the text that follows the key on the printed page, so that users can paste the whole page. It cannot match
+ * within a key, since no key has a comma.
+ */
 const restOfPage = /torestore,.*/
 const firstCharacters = 7 * 8
 

@@ -14,7 +14,10 @@ export const privateLimits = {
   aliasGraceMs: 600_000,
   /** How long a read-only machine waits for a writer to accept changes that only the read-only machine's state has. */
   rejectedMs: 60_000,
-  /** A recovery abandons a holder that sends nothing for this long. The holder may be fetching blocks from others. */
+  /**
+   * A recovery abandons a holder that sends nothing for this long. It is generous, because the holder may be fetching
+   * blocks from other members.
+   */
   holderSilenceMs: 5 * 60_000,
   /**
    * Blocks that a holder checks in a recovery drill (a test of a kit) between two keep-alive frames. At 100 disk seeks

@@ -26,7 +26,7 @@ export interface PrivateRecordsDeps {
   ledger: Pick<Ledger, 'state' | 'onChange'>
   keys: Pick<FolderKeys, 'current' | 'open'>
   self: PeerId
-  /** By machine, its newest head. */
+  /** Stores the newest head of each machine, by peer ID. */
   table: Table
   clock: Clock
   log: Log
@@ -51,7 +51,8 @@ export class PrivateRecords extends FolderRecords {
 
   override async heads(id: string, options: HeadsOptions = {}): Promise<Head[]> {
     const { self, log } = this.#deps
-    // Copy the known heads first, since a newer head may arrive while the list is read.
+    // Copy the known heads first. Otherwise a newer head that arrives while the list is read would make the listed one
+    // look like a rollback.
     const before = new Map(this.#newest)
     const listed = new Map((await super.heads(id, options)).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
@@ -91,7 +92,8 @@ export class PrivateRecords extends FolderRecords {
     const published = { ...head, grouped: head.grouped ?? last?.grouped, sequence }
     const replaced = await super.publishHead(id, published, options)
     const highest = Math.max(0, ...replaced.map(sequenceOf))
-    // After a rollback with a wrong clock the number can still be too low, and readers would ignore the head.
+    // After a restore from a backup, a wrong clock can still give too low a number. Readers would ignore that head, so
+    // publish it again with a number above the heads that it replaced.
     if (highest > sequence) {
       published.sequence = highest + 1
       await super.publishHead(id, published, options)
@@ -112,8 +114,9 @@ export class PrivateRecords extends FolderRecords {
   }
 
   /**
-   * Returns the state in this machine's own head, which may be the only one that a writer finds after losing its
-   * state. The states named by groups are not authorized, since any member can write a group's record.
+   * Returns the grouped state that this machine's own head names, if this machine's writes are accepted. A writer that
+   * has lost its local state may find no other. The states named by groups are left out, since any member can write a
+   * group's record.
    */
   override async kept(): Promise<CID[]> {
     const own = this.#newest.get(this.#deps.self)

@@ -31,7 +31,10 @@ export class RecoveredRecords {
     this.#digestIn = (label) => ring.keyFor(id, label)?.digestIn(label)
   }
 
-  /** The states that holders have stored and no head names. `root` is undefined if its hash cannot be decrypted. */
+  /**
+   * The states that holders have stored but that no head names. `root` is undefined if the state's hash cannot be
+   * decrypted.
+   */
   get ungrouped(): { machine: string; root: CID | undefined }[] {
     return [...this.#ungrouped].flatMap(([peer, labels]) =>
       labels.map(this.#digestIn).map((digest) => ({
@@ -64,7 +67,7 @@ export class RecoveredRecords {
     }
   }
 
-  /** Ignores frames of other kinds. Throws FOLDER_INVALID. */
+  /** Adds the head or the settings in a frame. Ignores frames of other kinds. Throws FOLDER_INVALID. */
   take(frame: RecoveryFrame): void {
     if (frame.kind === 'head') this.#takeHead(frame.head)
     if (frame.kind !== 'records') return

@@ -25,7 +25,7 @@ export interface RecoveryServerDeps extends Omit<UngroupedDeps, 'folders'> {
   formerLedgers: readonly Ledger[]
   /**
    * False if this machine is not in the ledger's cluster. It then has no records and learns of no revocation, so it
-   * serves only locked data.
+   * serves only the data that it keeps under a lock.
    */
   isMember: boolean
   /**
@@ -101,7 +101,7 @@ export async function serveKit(all: RecoveryServerDeps, channel: Channel, accept
   const confirm = async (blocks: readonly CID[]): Promise<void> => {
     for (const some of chunksOf(blocks, privateLimits.drillBlocks)) {
       await deps.folders?.deps.store.confirm(some, options)
-      // A repeated statement changes nothing, and keeps the visitor from timing out.
+      // Send a statement again as a keep-alive, so that the visitor does not time out. The repetition changes nothing.
       await send(channel, { kind: 'statement', statement: statements[0]!.bytes })
     }
   }
@@ -144,7 +144,7 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
   await send(channel, { kind: 'folder', statement: share.bytes })
   await sendKeys(deps, channel, id, keyIds)
   const ungrouped = await sendRecords(deps, channel, id, options)
-  // Of a block that the visitor cannot decrypt, send only the label (its header), to show that something is missing.
+  // If the visitor cannot decrypt a block, send only its label (its header), to show that something is missing.
   const sendBlock = (bytes: Uint8Array, isLast = false, lockedMs?: number): Promise<void> => {
     ungrouped?.noteSent(bytes)
     const sealed = keyIds.has(keyIdIn(bytes)) ? bytes : bytes.subarray(0, labelBytes)
@@ -156,7 +156,7 @@ async function sendFolder(deps: RecoveryServerDeps, channel: Channel, id: string
     const { state } = ungrouped
     const labels = await ungrouped.labels(state, options)
     if (state) {
-      // After a revocation, the current key may have been made just now.
+      // Send the keys again: after a revocation, computing the labels may have created a new folder key.
       await sendKeys(deps, channel, id, keyIds)
       await ungrouped.sendRest(state, sendBlock, options)
     }

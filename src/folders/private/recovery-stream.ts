@@ -52,8 +52,8 @@ const frame = rows('frame', 'kind', {
   },
   head: { head: row('head', { peer: peerId, sealed: sealedRecord }) },
   /**
-   * `isLast`: the last block of its group, which is the group's state if it has one. `lockedMs`: set if the block is a
-   * locked state, to the time of its arrival.
+   * `isLast` marks the last block of a group; if the group has a state, that block is the state. `lockedMs` is set only
+   * for a state that is under a lock, and is the time when the holder received it.
    */
   block: { sealed: bytes('block', limits.blockBytesMax), isLast: flag, lockedMs: maybe(count('time')) },
   end: { absent: count('number of blocks') },

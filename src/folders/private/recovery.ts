@@ -38,7 +38,7 @@ export interface Source extends Abortable, Reporting {
   records: RecoveredRecords
   /** The IDs of keys whose blocks are not part of the folder. Known only if the recovery has the ledger. */
   rejected?: ReadonlySet<string>
-  /** Takes the locked state that a holder had at this time, in place of the newest. */
+  /** If set, the recovery takes the locked state that a holder had at this time, instead of the newest state. */
   atMs?: number | undefined
   /** One function for each holder, the best holder first. Each passes that holder's stream to `receive`. */
   holders: ((receive: (next: NextFrame) => Promise<void>) => Promise<void>)[]
@@ -161,7 +161,7 @@ class Download {
   readonly #deps: AllFolders['private']['deps']
   readonly #source: Source
   readonly #store: PrivateFolder['store']
-  /** The last block of each group. These are candidates for states. */
+  /** The last block of each group. Each may be a state, since a group that has a state lists it last. */
   readonly #lasts = new Map<string, CID>()
   readonly #lockedStates: { root: CID; seenMs: number }[] = []
   #doneBytes = 0
@@ -178,8 +178,8 @@ class Download {
 
   /**
    * Downloads from one holder after another until nothing is missing. `roots` lists the state with the most writes
-   * first. The `ungrouped` states must be merged and cannot be used as they are, since a commit lacks its UnixFS
-   * directories.
+   * first. The `ungrouped` states can only be merged into the folder, not be its first state, since the state of a
+   * commit lacks its UnixFS directories.
    */
   async run(lease: Lease): Promise<Omit<Recovered, 'folder' | 'substituted'> & { roots: CID[]; ungrouped: CID[] }> {
     const { holders, records, signal } = this.#source
@@ -254,11 +254,15 @@ class Download {
     }
   }
 
-  /** The complete states that no other includes, the one with the most writes first. */
+  /**
+   * The states whose maps arrived completely, except those that a later one includes. The state with the most writes
+   * comes first.
+   */
   async #states(): Promise<Found[]> {
     const { states, hasLockedHead } = this.#source.records
     const published = await this.#complete(states)
-    // The last changes of a writer may not have reached this holder. Its groups then end with an earlier state.
+    // A writer's last published state may not have reached this holder. In that case, also look for earlier states
+    // among the last blocks of the groups.
     const isWhole = published.length > 0 && published.length === states.length && !hasLockedHead
     return this.#latest(isWhole ? published : [...published, ...(await this.#complete(this.#lasts.values()))])
   }
@@ -318,7 +322,9 @@ class Download {
     for (const { grouped, machine, atMs } of heads) {
       if (!grouped) continue
       const state = await this.#stateAt(grouped)
-      // The state of a machine that has long been away leaves the groups once the others have merged it.
+      // A missing state need not mean lost changes: the state of a machine that has long been offline is dropped from
+      // the groups once the others have merged it. Assume so if the holder lacked no block, and another head is newer
+      // or cannot be decrypted.
       const isReplaced = this.#absent === 0 && (atMs < latestMs || hasLockedHead)
       if (!(state ? [...state.vector].every(hasWrites) : isReplaced)) machines.add(machine)
     }

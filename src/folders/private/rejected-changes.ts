@@ -43,14 +43,15 @@ export class RejectedChanges implements Worker {
   async #isDue({ state: shared, options, others }: OpenFolder, { signal }: Abortable): Promise<boolean> {
     const { cid, state } = shared
     if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
-    // Writers that have closed the folder or have left count too.
+    // Read all heads, since `others` omits the writers that have closed the folder or have left the cluster.
     const heads = mergeable(await this.#folder.records.heads(options.id, { signal }))
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
     const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
     const rejected = [...state.vector].filter(([writer, count]) =>
       accepted.every(({ vector }) => (vector.get(writer) ?? 0) < count),
     )
-    // A purge adds no write, so only the state's CID shows that it was rejected.
+    // A purge adds no write. So if an accepted state has the same writes but another CID, treat the difference as a
+    // rejected purge.
     const hasSameWrites = (other: State): boolean =>
       other.forgottenMs === state.forgottenMs && includes(other, state) && includes(state, other)
     if (rejected.length === 0) return accepted.some(hasSameWrites)

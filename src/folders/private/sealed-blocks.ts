@@ -104,7 +104,8 @@ export class SealedBlocks implements BlockStore {
   }
 
   /**
-   * The plaintext and key from which a sealed block is derived; undefined if it is stored itself or cannot be derived.
+   * The plaintext and key from which a sealed block is derived. Undefined if the ciphertext itself is stored, or if its
+   * alias or key is missing.
    */
   sourceOf(cid: CID): { hidden: CID; key: FolderKey } | undefined {
     const { store, aliases, keyOf } = this.#deps

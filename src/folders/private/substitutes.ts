@@ -21,7 +21,7 @@ import type { OpenFolder } from '../open/open-folder.ts'
 const dot = row('dot', { writer: text('writer', limits.folderWriterCharactersMax), count: count('count') })
 const substitute = row('substitute', {
   path: text('path', Number.POSITIVE_INFINITY),
-  /** `own`: the writes that added the substitutes. `replaced`: the writes whose content was missing. */
+  /** The writes that added the substitutes. They stand in for the writes in `replaced`, whose content was missing. */
   own: list('dots', dot, Number.POSITIVE_INFINITY),
   replaced: list('dots', dot, Number.POSITIVE_INFINITY),
 })
@@ -63,7 +63,7 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
       const top = await changeRows({ ...parts, form: state.form }, state.top, paths, (path, row) => {
         const { own = [], replaced = [] } = standing.get(path) ?? {}
         const isOwn = (entry: Entry): boolean => own.some((dot) => isSameDot(dot, entry.dot))
-        // The user has changed or deleted the file.
+        // The substitute is no longer current, so the user has changed or deleted the file. Leave it alone.
         if (own.length > 0 && !row.live.some(isOwn)) standing.delete(path)
         const isKnown = [...replaced, ...row.live.flatMap((one) => (isOwn(one) ? [] : one.dot))].every((dot) =>
           hasSeen(source.vector, dot),
@@ -87,7 +87,10 @@ export async function substituteEarlier(deps: SubstitutesDeps, source: State): P
 
 const isAlike = (a: Entry, b: Entry): boolean => contentKey(a.item) === contentKey(b.item)
 
-/** The current files that lack a block, and are not on the disk either: a file there may be newer than any that arrived. */
+/**
+ * The paths of the current files that lack a block. Paths that exist on the disk are left out, because the file there
+ * may be newer than any version that arrived.
+ */
 async function lackingPaths(deps: SubstitutesDeps): Promise<string[]> {
   const { folder, clock } = deps
   const { nodes, state } = folder.state
@@ -108,7 +111,10 @@ function incomplete<T extends { cid: CID }>(
   return incompleteFiles({ reader: store, absent }, files, { signal })
 }
 
-/** The row's live entries. If none of them is complete, its newest complete predecessor, where there is one. */
+/**
+ * Returns the row's live entries. If they all lack blocks, returns instead the newest earlier version that is complete,
+ * provided there is one.
+ */
 async function bestOf(deps: SubstitutesDeps, row: Row | undefined): Promise<readonly Entry[]> {
   if (!row?.live.length) return []
   const earlier = predecessorsIn(row)

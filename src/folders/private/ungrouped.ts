@@ -54,12 +54,15 @@ export class Ungrouped {
     this.#writer = isNamed ? undefined : writer
   }
 
-  /** The manifests of the commits that are staged here. They list ciphertext, as those of groups do. */
+  /** The manifests of the commits that are staged here. Like a group's manifest, each lists sealed blocks. */
   get manifests(): CID[] {
     return manifestsIn(this.#register).filter((cid) => this.#deps.folders.deps.store.has(cid))
   }
 
-  /** This writer's stored state, if no head named it. It may change between two reads. */
+  /**
+   * This machine's stored state, if it has write access and no head named its state. The value may change between two
+   * reads.
+   */
   get state(): CID | undefined {
     return this.#writer && keptState(this.#writer.store.pins, this.#id)
   }
@@ -69,7 +72,7 @@ export class Ungrouped {
     if (plain) this.#sent.set(plain)
   }
 
-  /** Encrypts, under the current key, the blocks of a state that are here and have not been sent. */
+  /** Sends the blocks of `state` that are stored here and were not sent yet, encrypted under the current key. */
   async sendRest(state: CID, send: (sealed: Uint8Array) => Promise<void>, options: Abortable): Promise<void> {
     const { store, sealing } = this.#writer!
     const visit = async (cid: CID): Promise<void> => {

@@ -146,7 +146,7 @@ export class AllFolders implements AsyncDisposable {
       throw new FoldersError('FOLDER_PAUSED', `the folder '${name}' was replaced; try again`, { retryable: true })
   }
 
-  /** Throws QUORUM_UNAVAILABLE if a plain folder of this name could be made known only to a minority. */
+  /** Throws QUORUM_UNAVAILABLE unless a majority of the voters for this plain folder's record answers. */
   requireMajority(name: string, options: Abortable): Promise<void> {
     return this.#records.requireMajority(name, options)
   }
@@ -172,7 +172,8 @@ export class AllFolders implements AsyncDisposable {
   join(request: OpenFolderRequest & Abortable): Promise<OpenFolder> {
     return this.#opening.run(async () => {
       const { folders, name } = await this.#route(request.name, request)
-      // It may be the name of a private folder whose keys are still on their way.
+      // Do not look up an unknown name among the plain folders: it may belong to a private folder whose keys have not
+      // arrived yet, and the lookup could reveal it.
       if (folders === this.plain && this.private.awaitsKeys && !(await this.isPlain(name, request)))
         throw unknownFolder(name)
       const taken = this.get(name)?.options
@@ -204,7 +205,7 @@ export class AllFolders implements AsyncDisposable {
     return (await this.#route(name, options)).private
   }
 
-  /** The private folder that has this block, or lists it. */
+  /** The private folder that stores this block here, or whose sealed index has a sealed CID for it. */
   privateWith(cid: CID): PrivateFolder | undefined {
     return this.private
       .all()
@@ -273,8 +274,8 @@ export class AllFolders implements AsyncDisposable {
   }
 
   /**
-   * Resolves a name among the open folders. A plain folder wins, because access keys and links refer to it by name,
-   * unless only a private one has a directory.
+   * Resolves a name or ID among the open folders. Of several with one name, a folder with a directory is preferred. If
+   * that does not decide, the plain folder wins, because access keys and links refer to it by name.
    */
   #openRoute(name: string): Route | undefined {
     const id = plainIdIn(name)

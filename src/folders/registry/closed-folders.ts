@@ -137,7 +137,7 @@ export class ClosedFolders extends WakeableWorker {
     const reason: Reason | undefined = hasEnded ? { kind: 'ended' } : await this.#proofElsewhere(id, name, options)
     if (!reason) return
     await this.#turns.run(async () => {
-      // Opened again meanwhile.
+      // The row is gone if the folder was opened again meanwhile. Its data must then stay.
       if (table.get(prefix + id) === undefined) return
       await forgetFolder(this.#deps, id, reason)
     })
@@ -166,7 +166,8 @@ export class ClosedFolders extends WakeableWorker {
       if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
       const its = await readState(session, root, options).catch(() => undefined)
-      // A head may be outdated, so it is no proof of a copy.
+      // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
+      // required as well.
       if (!its || !includes(its, own)) continue
       if (isInGroups) return grouped
       if (await pins.pool.groups.proves(peer, root, options)) return { kind: 'proven', root, provers: [peer] }

@@ -85,7 +85,7 @@ export function definitionOf(
   const converted = all.flatMap((one) => one.converted ?? []).sort((a, b) => (a.to < b.to ? -1 : 1))
   const values = all.filter((one) => !one.converted && !converted.some(({ ids }) => ids.includes(one.id)))
   const isEnded = converted.length > 0 ? values.length === 0 : siblings.every(({ value }) => value === undefined)
-  // Written by a newer potluck; this peer cannot act on it.
+  // The values cannot be decoded, so a newer potluck wrote them. Treat the folder as unknown.
   if (values.length === 0 && !isEnded) return undefined
   const ordered = values.toSorted((a, b) => (a.origin?.atMs ?? 0) - (b.origin?.atMs ?? 0) || (a.id < b.id ? -1 : 1))
   const areApart = values.every((one) => one.origin !== undefined)
@@ -105,8 +105,8 @@ export function definitionOf(
 }
 
 /**
- * The version of the record that sharing a new folder of this name overwrites. Undefined if the record says that a
- * folder was made private, which offline machines have yet to learn.
+ * The version of the record that sharing a new folder of this name overwrites. Undefined, so that nothing is
+ * overwritten, if the record says that a folder was made private: offline machines have yet to learn that.
  */
 export function replacedBySharing(known: Definition | undefined): string | undefined {
   return known?.converted.length ? undefined : known?.version

@@ -27,7 +27,10 @@ interface Folders {
   readonly guard: FolderGuard
 }
 
-/** The retention period of a folder whose record was lost. The default period could expire its versions too early. */
+/**
+ * The retention period given to a folder whose record was lost. It is very long, because the default could expire
+ * versions earlier than the lost setting allowed.
+ */
 const unknownKeepMs = 100 * 365 * 86_400_000
 
 export class FolderNames implements Worker {
@@ -40,8 +43,8 @@ export class FolderNames implements Worker {
   readonly #folders: Folders
   readonly #turns = new Turns()
   /**
-   * The members at the last step. `#found` has the IDs of the folders whose records were checked since a member was
-   * last lost. It is undefined before the first loss or check.
+   * The members at the last step. When one of them is gone, `#found` is emptied, so that all records are checked again.
+   * `#found` has the IDs of the folders checked since then, and is undefined before the first loss or check.
    */
   #members: ReadonlySet<string> = new Set()
   #found: Set<string> | undefined
@@ -71,11 +74,12 @@ export class FolderNames implements Worker {
     for (const folder of all) {
       const { name } = folder.options
       const known = await records.find(name, { signal })
-      // If the folder was shared again meanwhile, the outdated definition would close it.
+      // Skip a folder that was shared again meanwhile: the definition just read is outdated, and would close it.
       if (this.#folders.get(name) !== folder || known === 'unreached' || isWithdrawn(table, name)) continue
       if (known) this.applyDefinition(known)
       else if ((await this.#turns.run(() => this.#followRename(folder, { signal }))) === true) continue
-      // Heads of other machines show that this is still the folder's cluster, so its definition was removed.
+      // The definition is missing. If it was seen before, or other machines have heads, this is still the folder's
+      // cluster, so somebody removed it. The guard writes it again if it is certain that no admin did.
       else if (guard.isRestricted && (folder.isKnown || folder.others.length > 0))
         await guard.confirmEnd(folder.options, undefined, { signal })
       else if (!folder.isKnown) folder.isKnown = false
@@ -126,7 +130,8 @@ export class FolderNames implements Worker {
     const folder = isWithdrawn(this.#deps.table, name) ? undefined : this.#folders.get(name)
     if (found.converted.length > 0) this.onConverted(found)
     if (folder && found.converted.some((one) => one.ids.includes(folder.options.id))) {
-      // It stays open until the private folder takes over, and sends nothing unencrypted any more.
+      // The folder was made private. It stays open until the private folder takes over, but is marked as unknown, so
+      // that it sends no more unencrypted data.
       folder.isKnown = false
       return
     }
@@ -164,8 +169,8 @@ export class FolderNames implements Worker {
   }
 
   /**
-   * Cancels the publication of a withdrawn folder, and returns true if there was one. In the cluster, its name may
-   * belong to another folder.
+   * Cancels the publication of a withdrawn folder, and returns true if there was one. The caller must then leave the
+   * cluster's record of this name alone, since it may belong to another folder.
    */
   async drop(name: string): Promise<boolean> {
     const { table } = this.#deps
@@ -186,7 +191,8 @@ export class FolderNames implements Worker {
     const { records, table } = this.#deps
     const found = await records.find(name, options)
     if (found === 'unreached') return false
-    // This machine may be returning to a cluster that knows the folder, or has removed it.
+    // This machine may be returning to a cluster that knows the folder, or has removed it. In both cases, no definition
+    // is written.
     const isOwn = ({ ids: others }: { ids: readonly string[] }): boolean => ids.some((id) => others.includes(id))
     const all = [...(found ? [found] : []), ...(await Array.fromAsync(records.list(options)))]
     let to = all.find(isOwn)?.name ?? (found?.isEnded && (await records.ended(options)).some(isOwn) ? name : undefined)

@@ -133,7 +133,7 @@ export class Folders implements AsyncDisposable {
   async requireNotClosed(name: string, options: Abortable): Promise<void> {
     if (this.get(name)) return
     const { ids } = await this.#definition(name, options)
-    // During a rename or a merge, it is still open under its former name.
+    // During a rename or a merge, the folder is still open under its former name, so it does not count as closed.
     if (this.all().some(({ options }) => ids.includes(options.id))) return
     if (ids.some((id) => keptState(this.#deps.store.pins, id))) this.need(name)
   }
@@ -187,7 +187,7 @@ export class Folders implements AsyncDisposable {
     const open = this.get(name)
     if (open && open.options.path === undefined && !open.state.cid) {
       await open.catchUp(options.signal ?? new AbortController().signal)
-      // It was created, and nothing has been written yet.
+      // The folder was created, but nothing has been written to it yet.
       if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
     }
     return (await this.top(name, options))?.unixfsRoot
@@ -227,7 +227,7 @@ export class Folders implements AsyncDisposable {
       await requireUpgraded(this.#deps.pins, request, { signal })
       const known = await records.get(name, { signal })
       if (known && !known.isEnded) throw nameTaken(request, this.get(name)?.options.path)
-      // Check before the definition is published.
+      // Check that the name and the directory are free here before the definition is published.
       this.#requireFree(request)
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
@@ -247,7 +247,7 @@ export class Folders implements AsyncDisposable {
       if (!open || open.options.path !== undefined) return await this.#join(request, { signal })
       await requireUpgraded(this.#deps.pins, request, { signal })
       this.#requireFree(request, open)
-      // A new writer starts with an empty file index, even after a failed attempt at another path.
+      // Use a new writer ID, so that the file index starts empty, even after a failed attempt at another path.
       const { name, writer, author = writer } = open.options
       const next = { ...open.options, ...request, only: request.only, name, author, isPaused: undefined }
       return await this.#reopen(open, { ...next, writer: newWriter(this.#deps.machine(), this.#deps.random) })
@@ -287,7 +287,8 @@ export class Folders implements AsyncDisposable {
       await records.end(name, { signal })
     }
     if (this.get(name)) return await this.close(name, { hasEnded: true })
-    // Record it as closed anyway, so that members' copies are released even if no machine has it open.
+    // The folder is not open here. Record it as closed anyway, so that members' copies are released even if no machine
+    // has it open.
     await this.#deps.table.write(ids.map((id) => putClosedRow(this.#deps.clock, { id, name }, true)))
     this.#closed.checkSoon()
   }
@@ -308,7 +309,7 @@ export class Folders implements AsyncDisposable {
     const { id } = this.get(name)?.options ?? this.unopened.get(name) ?? this.need(name).options
     const { records, table, membership } = this.#deps
     await this.#turns.run(async () => {
-      // It may be closed already: both `end` and the notification of the end close it.
+      // The folder may be closed already: after a removal, both `end` and the record's change notification close it.
       const folder = this.get(name)
       const closing = folder?.options ?? this.unopened.get(name)
       if (closing?.id !== id) return

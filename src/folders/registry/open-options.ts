@@ -20,8 +20,8 @@ export interface OpenFolderOptions extends Omit<DiskOptions, 'id' | 'path' | 'sh
   keepMs: number
   writer: string
   /**
-   * The writer ID for changes if it differs from `writer`, as after the home directory was restored or the folder got a
-   * directory.
+   * The writer ID under which changes are counted, if it is not `writer`. It is set after the home directory was
+   * restored from a copy, or after a folder without a directory was given one.
    */
   author: string | undefined
   /** Nothing is scanned, written or fetched. */

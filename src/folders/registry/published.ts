@@ -29,7 +29,10 @@ export async function storeEmptyDirectory(store: BlockStore, options: Abortable)
   return block!.cid
 }
 
-/** The states of the heads that can be fetched, or else those that members keep; the one with the most writes first. */
+/**
+ * Fetches the states that the heads name, or else the states that members keep. Unreachable states are left out. The
+ * state with the most writes comes first.
+ */
 export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
   const { records, membership } = deps
   const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()

@@ -37,7 +37,7 @@ const headShape = map('head', {
   why: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
   /** The machine stores all content of its state, including every version. */
   isWhole: flag,
-  /** Why its disk may differ from its state. */
+  /** Why the machine's disk may differ from its state. */
   trouble: maybe(sentence('reason', folderLimits.reasonCharactersMax)),
   /** The machine applies changes of the folder's retention period. Absent if its potluck is too old for that. */
   readsRetention: maybe(flag),
@@ -101,11 +101,14 @@ export interface Head {
    * the folder open, the others must not delay their heads.
    */
   acceptsPushes?: boolean | undefined
-  /** Of a private folder: the last state that is completely in groups. Only that is merged, and nothing if it is null. */
+  /**
+   * Private folders only: the machine's last state that is completely in groups. Other machines merge this state
+   * instead of `root`, and merge nothing if it is null.
+   */
   grouped?: CID | null | undefined
-  /** Of a private folder: grows with each head of a machine. */
+  /** Private folders only: a number that increases with each head that the machine publishes. */
   sequence?: number | undefined
-  /** Of a private folder: the machine does not have it open any more. */
+  /** Private folders only: the machine no longer has the folder open. */
   isClosed?: boolean | undefined
 }
 
@@ -128,7 +131,10 @@ export function decodeHead(peer: PeerId, bytes: Uint8Array): Head {
   return { peer, ...heads.decode(bytes) }
 }
 
-/** The longest retention period in the values of a folder's retention record, or else of its definition. */
+/**
+ * The longest retention period among the values of a folder's retention record (`changed`). If there are none, the
+ * longest among the values of its definition (`defined`).
+ */
 export function keepMsIn(defined: readonly Uint8Array[], changed: readonly Uint8Array[]): number | undefined {
   const settings = changed.flatMap((value) => decoded(retentionSettings, value))
   const periods = settings.length > 0 ? settings : defined.flatMap((value) => decoded(definitions, value))
@@ -158,7 +164,10 @@ export class FolderRecords {
   readonly #mayConvert: MayConvert
   /** By key, the version that this peer wrote last. */
   readonly #versions = new Map<string, string>()
-  /** By key, the heads of this peer's earlier runs that `publishHead` has overwritten, until `heads` reports them. */
+  /**
+   * The heads of this peer's earlier runs that `publishHead` has overwritten, by record key. They are kept until
+   * `heads` has passed them to `onAny`.
+   */
   readonly #replaced = new Map<string, Head[]>()
 
   constructor(records: RecordAccess, mayConvert: MayConvert = () => false) {
@@ -200,7 +209,7 @@ export class FolderRecords {
     await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin, converted }), { ...options, context })
   }
 
-  /** The name that a folder got in place of the one under which it was shared. */
+  /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */
   async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
     const { stale, siblings } = await this.#records.get(renamedPrefix + id, options)
     const all = siblings.flatMap(({ value }) => (value ? decoded(renames, value) : []))
@@ -308,7 +317,8 @@ export class FolderRecords {
       return written.siblings.length
     }
     if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
-    // A head from before a crash or a rollback would otherwise remain as a sibling forever.
+    // Read the record and overwrite all its values. Otherwise a head from before a crash or a rollback would remain as
+    // a sibling forever.
     const found = await this.#records.get(key, options)
     const replaced = headsIn(found)
     this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
@@ -317,8 +327,8 @@ export class FolderRecords {
   }
 
   /**
-   * True if this machine owns its head's record. Listings of the heads then query this machine, so it can delay
-   * publishing its head until one does.
+   * True if this machine is an owner of its head's record. Every listing of the heads then queries this machine, so it
+   * can delay publishing its head until a listing asks for it.
    */
   listsOwnHead(id: string, self: PeerId): boolean {
     return this.#records.isOwner(`${headPrefix}${id}/${self}`)

@@ -72,7 +72,8 @@ export class FolderTrash {
       )
     if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
     for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
-    // Any machine that opens the folder merges these states, even if it never had the folder.
+    // List the last states as pinned, so that any machine that opens the folder merges them, even if it never had the
+    // folder.
     await records.setPinned(ids[0]!, states, options)
     for (const state of states) await pins.restore(CID.parse(state), options)
     for (const id of ids) await pins.pool.restore(id, options)

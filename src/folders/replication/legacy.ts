@@ -128,7 +128,10 @@ export async function legacyStatus(
   return { ...counts, state: 'waiting', ...(cause && { cause }), ...(pin?.why !== undefined && { why: pin.why }) }
 }
 
-/** Ends the pins of states that this machine's state includes. The caller has checked that the groups are proven. */
+/**
+ * Removes the pins of the states that this machine's state includes. The caller must have checked that the groups are
+ * proven.
+ */
 export async function releaseStatePins(
   { state }: KeptFolder,
   { records, pins }: LegacyReplicationDeps,
@@ -148,7 +151,7 @@ export async function releaseStatePins(
   if (left.length < pinned.length) await records.setPinned(id, left, options)
 }
 
-/** The last measured state, with the result and the time of the last full measurement. */
+/** The last measured state. `wholeBytes` and `atMs` are the result and the time of the last full measurement. */
 interface Measured extends MeasuredDag {
   wholeBytes: number
   atMs: number
@@ -183,22 +186,23 @@ export class LegacyStatePinner implements Worker {
     const later: StepResult = { next: 'later', delayMs: folderLimits.copiesEveryMs }
     const { cid } = state
     const areReliable = this.#areReliable()
-    // A folder that was shared a moment ago gets its copies soon.
+    // There is no complete state to pin yet. Check again soon, so that a newly shared folder gets its copies quickly.
     if (!cid || !state.roots.isWhole) return { next: 'later', delayMs: folderLimits.retryMs }
     const machines = this.#machines(cid)
     if (!this.#isFirst(machines)) return later
     const pinned = await records.pinned(options.id, { signal })
     const recent = pinned.slice(-pinnedStatesMax)
     const kept = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
-    // Keep the extra copies while machines tend to sleep, or they would be transferred again each night. They follow
-    // the current state meanwhile, so that purged content is released.
+    // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be
+    // transferred again each night. Those copies move on to the current state, so that purged content is released.
     const before = areReliable ? 0 : Math.min(kept.at(-1)?.copies ?? 0, copies() - 1, this.#free())
     const missing = Math.max(0, copies() - machines.length, before)
     this.#doing = `copies on machines that have the folder open: ${machines.length}${missing > 0 ? `; other members are asked to keep ${missing} more` : ''}`
     const now = cid.toString()
     const isMissing = missing > (kept[recent.indexOf(now)]?.copies ?? 0)
     const isHeld = (pin: PinInfo | undefined) => pin?.state === 'held' || (pin?.state === 'waiting' && pin.held > 0)
-    // A held state replaces all earlier ones. In a folder that changes constantly, the current state may never be held.
+    // Unpin every state before the newest one that members hold. Do not wait until they hold the current state: in a
+    // folder that changes constantly, that may never happen.
     const held = recent[kept.findLastIndex(isHeld)]
     const old = missing === 0 ? [...pinned] : pinned.slice(0, held === undefined ? 0 : pinned.indexOf(held))
     if (isMissing && pinned.length - old.length >= pinnedStatesMax) old.push(pinned.at(-1)!)

@@ -10,7 +10,10 @@ export interface PushSituation {
   members: readonly Pick<Member, 'peer' | 'state' | 'liveness' | 'capacity'>[]
   /** The other machines whose heads say that they accept pushes. */
   accepting: ReadonlySet<PeerId>
-  /** Machines that can read an edit only from the groups unless it is pushed: those that have a private folder open. */
+  /**
+   * The other machines that have the folder open, if it is private. Unless an edit is pushed to them, they can read it
+   * only once it is in the groups.
+   */
   dependent: ReadonlySet<PeerId>
   /** The machines that hold any group of the folder. */
   holders: ReadonlySet<PeerId>
@@ -35,7 +38,8 @@ export function planPush({
   holders,
   copies,
 }: PushSituation): PushPlan | undefined {
-  // A checkpoint is requested by listing the folder's heads, which reaches only members that offer space.
+  // Do not push unless this machine offers space. Others request a checkpoint by listing the folder's heads, and a
+  // listing reaches only members that offer space.
   if (!members.some(({ peer, capacity }) => peer === self && capacity > 0)) return undefined
   if (members.some(({ state }) => state === 'leaving')) return undefined
   const others = members.filter(({ peer, state }) => peer !== self && state !== 'left')

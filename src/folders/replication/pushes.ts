@@ -22,7 +22,10 @@ import type { OwningFolder, ReplicationDeps } from './types.ts'
 
 /** The pushed edits since the last checkpoint. */
 interface Series {
-  /** The bytes that this machine has pushed. As their author, it is responsible for the checkpoint. */
+  /**
+   * The bytes that this machine has pushed in this series. Having pushed an edit makes it an author (`isAuthor`), which
+   * is responsible for the checkpoint.
+   */
   sentBytes: number
   isAuthor: boolean
   /** The number of pushes that still lack a receipt. */
@@ -73,7 +76,7 @@ export class Pushes implements AsyncDisposable {
     return isWriter && !rights?.isRestricted && staging?.isLimited() === false
   }
 
-  /** The machine that has pushed the present state, whatever its head says. */
+  /** The machine that pushed the present state to this one, if any. It has that state even if its head is older. */
   get author(): PeerId | undefined {
     return this.#incoming?.state.equals(this.#folder.state.cid) ? this.#incoming.from : undefined
   }
@@ -113,7 +116,7 @@ export class Pushes implements AsyncDisposable {
     return edit.state
   }
 
-  /** Ends the delay, and gives the groups a moment to prove the pushed edits. Never throws. */
+  /** Stops delaying the grouping of pushed edits, and waits briefly until their copies are proven. Never throws. */
   async checkpoint(): Promise<void> {
     const { clock } = this.#deps
     const { cid } = this.#folder.state

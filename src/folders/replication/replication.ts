@@ -137,7 +137,10 @@ export class FolderReplication implements AsyncDisposable {
     return await this.#lastProof.isProven
   }
 
-  /** True if the groups have all of the present state, and for each of them a machine that answers now has proven a copy. */
+  /**
+   * True if the groups have all of the present state, and each group has a proven copy on another machine that answers
+   * now.
+   */
   async isOnAnotherMachine(): Promise<boolean> {
     return this.set.covered?.equals(this.#folder.state.cid) === true && (await this.set.isProvenElsewhere(1))
   }
@@ -191,7 +194,10 @@ export class FolderReplication implements AsyncDisposable {
     return this.#scope.close()
   }
 
-  /** Lets the disk fetch first: users wait for its files, which are most of the missing blocks and are then not fetched twice. */
+  /**
+   * Waits, for at most `diskFirstMs`, until the disk has fetched its files before replicas are fetched. Users are
+   * waiting for those files. They also make up most of the missing blocks, which are then not fetched twice.
+   */
   async #mayFetch(signal: AbortSignal, isLarge = false): Promise<void> {
     const { clock } = this.#deps
     const { disk, options } = this.#folder

@@ -28,10 +28,16 @@ export interface ReplicationDeps extends LegacyReplicationDeps {
   pins: LegacyReplicationDeps['pins'] & Pick<Pins, 'pool' | 'history' | 'passed'>
   /** The members' roles. By default, every member is an admin. */
   rights?: Rights | undefined
-  /** Pushes small edits directly to other machines. That would bypass a bandwidth limit, so it is off under one. */
+  /**
+   * Pushes small edits directly to other machines. Pushes are off while a bandwidth limit applies (`isLimited`),
+   * because they would bypass it.
+   */
   staging?: Pick<Calls, 'call'> & {
     isLimited: () => boolean
-    /** A push is plaintext, so in a private folder it passes only between machines that may write it now. */
+    /**
+     * True if `peer` may write the folder now. Pushes are plaintext, so in a private folder they pass only between such
+     * machines.
+     */
     isWriter: (id: string, peer: PeerId) => boolean
   }
   headroom?: Headroom

@@ -11,7 +11,7 @@ export interface Differing {
   path: string
   before: Row | undefined
   now: Row | undefined
-  /** One entry for each content that only `before` has, and for each that only `now` has. */
+  /** One entry for each content that only `before` has. `come` is the same for `now`. */
   gone: FileEntry[]
   come: FileEntry[]
 }

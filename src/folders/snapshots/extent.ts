@@ -1,6 +1,6 @@
-// Decides which lost files belong to a mass change (a mass deletion or rewrite): those lost until it was noticed, and
-// those that follow without a long pause. Later losses are ordinary work, or another mass change. Times are those of
-// the writers' clocks, so every machine comes to the same result.
+// Decides which lost files belong to a mass change (a mass deletion or rewrite): the files lost before it was noticed,
+// and any that follow without a long pause. Later losses are ordinary work, or another mass change. All times come from
+// the writers' clocks, so every machine reaches the same result.
 import { isSameContent } from '../map/entries.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { successorOf } from '../map/renames.ts'
@@ -18,7 +18,8 @@ export interface Extent {
   /** A longer pause between losses ends the mass change. */
   pauseMs: number
   /**
-   * Later writes that undid an earlier mass change. The files that they deleted or restored are not part of this one.
+   * The writes, made after this mass change was noticed, that undid an earlier one. The files that they deleted or
+   * restored are not part of this mass change.
    */
   undos?: ReadonlySet<string>
 }
@@ -44,8 +45,8 @@ export function extended({ endMs, pauseMs }: Extent, lostAtMs: readonly number[]
 }
 
 /**
- * True if the mass change ended this version of a snapshot's file. An expired or purged version (undefined) counts.
- * Pure.
+ * True if the mass change replaced or deleted this version of a snapshot's file. Also true for undefined, which stands
+ * for a version that has expired or was purged. Pure.
  */
 export function belongsTo(extent: Extent, version: Version | undefined): boolean {
   return version === undefined || (version.untilMs <= extent.endMs && !isUndo(extent, version.by, version.untilMs))

@@ -11,7 +11,7 @@ export interface Listed {
   /** Its label, with `@` and the start of its ID if the label alone does not identify it. */
   name: string
   snapshot: Snapshot
-  /** Its own ID, and those of snapshots with the same content that other machines took concurrently. */
+  /** The snapshot's ID, and the IDs of snapshots with the same content that other machines took concurrently. */
   ids: string[]
 }
 

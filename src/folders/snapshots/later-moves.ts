@@ -39,7 +39,9 @@ export async function laterMoves(
     .filter(({ version }) => belongsTo(extent, version) && !onlyMoved.has(version))
     .reduce((latest, { version }) => Math.max(latest, version.untilMs), snapshot.atMs)
   const moves = new Map<string, string>()
-  // Ransomware may give the files their new extension only after it has encrypted them all.
+  // A move counts as later work only if it came after the last damage. If it also changed the file's name, it must have
+  // come more than `pauseMs` later: ransomware may give the files their new extension only after it has encrypted them
+  // all.
   for (const [{ path, atMs }, to] of files)
     if (atMs > damagedMs + (keepsName(path, to.path) ? 0 : extent.pauseMs)) moves.set(path, to.path)
   const directories = await directoryMoves({ nodes, top }, ended, damagedMs)

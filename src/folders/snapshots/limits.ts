@@ -13,14 +13,17 @@ export const snapshotLimits = {
    * can add some.
    */
   scheduledMax: 400,
-  /** IDs of removed snapshots that fit into a record. A machine that misses more removals brings the oldest back. */
+  /**
+   * The most IDs of removed snapshots that fit into a record. If a machine misses more removals than this, the
+   * snapshots that were removed first come back from its state.
+   */
   removalsMax: 2_500,
   /** The longest month and year, so that no snapshot expires early. */
   monthMs: 31 * dayMs,
   yearMs: 366 * dayMs,
   /**
-   * A snapshot that is dated further ahead was taken under a wrong clock, and does not count as the snapshot of its
-   * month or year.
+   * A snapshot dated more than this far in the future was taken under a wrong clock, and does not count as the snapshot
+   * of its month or year.
    */
   futureMs: dayMs,
   /** How often the schedule is checked. */
@@ -44,7 +47,10 @@ export const massLimits = {
   smallFilesLeast: 10,
   /** Losses within this time are added up. */
   windowMs: hourMs,
-  /** Recent states that can become the state before a mass change, and the losses that are remembered after each. */
+  /**
+   * The most checkpoints: recent states, kept in case a mass change turns out to have begun after one of them. Up to
+   * `lossesMax` losses are remembered for each.
+   */
   checkpointsMax: 12,
   lossesMax: 1_000,
   /** Losses less than `pauseMs` apart share a checkpoint (the state before them), for up to `checkpointMs`. */
@@ -52,7 +58,10 @@ export const massLimits = {
   checkpointMs: 60_000,
   /** The pause between two examinations of a folder that changes continuously. */
   examineMs: 500,
-  /** A move arrives as deletions and then additions. This is the wait for the additions of another machine. */
+  /**
+   * How long the folder must be quiet before another machine's deletions count as losses. A move arrives as deletions
+   * first and additions later.
+   */
   remoteQuietMs: 15_000,
   /** How often suspected losses are measured in a folder that never stops changing. */
   measureMs: 20_000,
@@ -77,8 +86,8 @@ export const massLimits = {
   buildingMs: 10_000,
   delayMs: 300_000,
   /**
-   * The state before a mass change is kept for this long, and a folder shares this many such snapshots. A machine keeps
-   * as many more locally.
+   * How long the snapshot from before a mass change is kept. A folder shares at most `keptMax` such snapshots, and each
+   * machine can keep another `keptMax` locally.
    */
   keptMs: 180 * dayMs,
   keptMax: 10,

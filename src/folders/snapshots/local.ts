@@ -1,4 +1,4 @@
-// The garbage collection roots with which only this machine can undo a mass deletion or rewrite: the checkpoints
+// Local garbage collection roots that let this machine undo a mass deletion or rewrite. They keep the checkpoints
 // (recent states that may precede one), and the snapshots that cannot be shared, as when a member is outdated or the
 // folder has too many.
 

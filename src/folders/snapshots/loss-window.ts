@@ -12,7 +12,7 @@ export interface Stored {
 }
 
 export interface Checkpoint extends Stored {
-  /** When the first and the last loss after it were noticed. */
+  /** When the first loss after this state was noticed. `lastMs` is the same for the latest loss. */
   firstMs: number
   lastMs: number
   /** The dots of the entries that were replaced, deleted or moved between this checkpoint and the next. */
@@ -24,7 +24,7 @@ const filesIn = ({ state }: Stored): number => state.top?.files ?? 0
 export class LossWindow {
   checkpoints: Checkpoint[] = []
 
-  /** `before`: the state in which these writes were still current. */
+  /** Records the losses of one change. `before` is the state in which the `lost` writes were still current. */
   add(before: Stored, lost: readonly Dot[], nowMs: number): void {
     const last = this.checkpoints.at(-1)
     const continues =
@@ -32,7 +32,8 @@ export class LossWindow {
       nowMs - last.lastMs < massLimits.pauseMs &&
       nowMs - last.firstMs < massLimits.checkpointMs &&
       filesIn(before) <= filesIn(last) &&
-      // A checkpoint from before a rename cannot count the loss of the renamed files.
+      // Start a new checkpoint if several of the lost files were written after the last one, as by a rename. That
+      // checkpoint does not have them, so it could not count their loss.
       lost.filter((dot) => !hasSeen(last.state.vector, dot)).length < massLimits.buildingFiles
     if (!continues) this.checkpoints.push({ ...before, firstMs: nowMs, lastMs: nowMs, lost: [] })
     const newest = this.checkpoints.at(-1)!
@@ -55,8 +56,8 @@ export class LossWindow {
   }
 
   /**
-   * The checkpoint that has lost the most files, if they are enough for a mass change. A few losses long before the
-   * rest count as ordinary edits.
+   * The checkpoint at which a mass change began: the one that has lost the most files, if they are enough for a mass
+   * change. If a few losses came long before the rest, they count as ordinary edits, and a later checkpoint is chosen.
    */
   get start(): Checkpoint | undefined {
     const all = this.checkpoints

@@ -19,7 +19,10 @@ export interface LossesDeps {
 }
 
 export interface Measured extends Loss {
-  /** Files whose content is under another name now, and those that a restore has brought back. */
+  /**
+   * The number of files whose content is under another name now. `restored` counts the files that a restore has brought
+   * back.
+   */
   moved: number
   restored: number
   /** The writer that caused most losses. */
@@ -51,7 +54,10 @@ export function versionOf({ dot }: FileEntry, row: Row | undefined): Version | u
   return row?.past.find((version) => isSameDot(version.dot, dot))
 }
 
-/** The versions of files that were replaced, deleted or moved, except in large directories that have moved whole. Cheap for additions. */
+/**
+ * The versions of the files that were replaced, deleted or moved between two states. Large directories that were moved
+ * as a whole are left out. It costs little if files were only added.
+ */
 export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise<Version[]> {
   const ended: Version[] = []
   const mayHaveEnded: Pair['enters'] = (name, before, now) =>
@@ -62,7 +68,8 @@ export async function endedBetween(nodes: Nodes, { before, now }: Pair): Promise
       for (const { gone, now } of some) ended.push(...gone.flatMap((entry) => versionOf(entry, now) ?? []))
     }
   }
-  // The files of smaller moved directories are still reported: they may be deleted next, a few at a time.
+  // Leave out a moved directory only if it is large enough for a mass change. The files of smaller ones are still
+  // reported, since they may be deleted next, a few at a time.
   const filesLeast = massThreshold(before?.files ?? 0)
   const emptied: Pair[] = []
   const enters: Pair['enters'] = (name, before, now) => {
@@ -110,7 +117,7 @@ export async function measureLoss(deps: LossesDeps, { before, now }: Pair, how: 
   }
   const deleted = new BlockIndex(random)
   let copies: BlockIndex | undefined
-  // Counting the copies may read the whole map, which a plain move does not need.
+  // Count the copies only on first use: that may read the whole map, and a plain move does not need it.
   const isCopied = async ({ item }: FileEntry): Promise<boolean> => {
     copies ??= await countWritten(deps, now, how)
     return deleted.get(item.cid)! <= (copies.get(item.cid) ?? 0)

@@ -40,7 +40,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   /** The last measurement of losses that may still turn out to be a move. */
   #suspicion: { atMs: number; moved: number; isOwn: boolean } | undefined
   #hasNewLosses = false
-  /** The state in which a mass change was undone. Undoing rewrites as many files, so only later losses count. */
+  /**
+   * The state in which a mass change was found to be undone. Only losses after it count, because the undo rewrites many
+   * files and would itself look like a mass change.
+   */
   #undone: Stored | undefined
   #changedMs = Number.NEGATIVE_INFINITY
   #examinedMs = Number.NEGATIVE_INFINITY
@@ -155,7 +158,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const noticed = massSnapshots(now).findLast((one) => !known.includes(idOf(one)))
     if (noticed) this.#noteReported(before.state.vector, firstExtent(noticed))
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
-    // Garbage collection may have deleted the earlier state.
+    // Treat a failure as no losses: garbage collection may have deleted the earlier state.
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
       () => [],
     )
@@ -182,7 +185,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const nowMs = this.#deps.clock.monotonicMs()
     const isLate = last !== undefined && nowMs - last.atMs >= massLimits.measureMs
     if (!start || (last && !isLate && !isOver(last.isOwn))) return
-    // Set first, so that a failure is retried.
+    // Record the suspicion before measuring, so that a failed measurement is retried.
     this.#suspicion = last ?? { atMs: nowMs, moved: 0, isOwn: true }
     if (!last) await this.#snapshots.removals.refresh({ signal }).catch(() => signal.throwIfAborted())
     const { loss, purged, lost } = await this.#measure(start, signal)
@@ -198,7 +201,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     const isNoMove = loss.rewritten + Math.min(loss.deleted, loss.added) >= threshold
     const hasStalled = isLate && loss.moved <= last.moved && !(isOwn && this.#isDiskBusy)
     this.#suspicion = { atMs: nowMs, moved: loss.moved, isOwn }
-    // The machine that made the change reports it first, so that it usually gets only one snapshot.
+    // Report the change once it is clearly no move, has ended or has stalled. Another machine's ongoing change waits
+    // for a second measurement, so that its author reports it first and it usually gets only one snapshot.
     if (!((isNoMove && (isOwn || last)) || isOver(isOwn) || hasStalled)) return
     const { deleted, rewritten, added, machine, firstMs = 0 } = loss
     const facts = { loss: { deleted, rewritten, added, machine }, atMs: firstMs, purged }
@@ -230,8 +234,8 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * True if an ended version counts as a new loss. A backlog of another machine's changes does not: it may be weeks of
-   * ordinary work, or have been dismissed.
+   * True if an ended version counts as a new loss. Another machine's change counts only if it is recent and has not
+   * been dismissed, since an older backlog may be weeks of ordinary work.
    */
   #counts(version: Version): boolean {
     const { by, untilMs } = version
@@ -280,7 +284,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
   }
 }
 
-/** Detects a purge, which changes rows without a write. Checkpoints would keep the map nodes that it removes. */
+/**
+ * Detects a purge, which changes rows without adding a write. This matters because the checkpoints would otherwise keep
+ * the purged map nodes in the store.
+ */
 function isPurge(before: State, now: State): boolean {
   const isSameOtherwise = before.form === now.form && before.forgottenMs === now.forgottenMs && includes(before, now)
   return (

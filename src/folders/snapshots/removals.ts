@@ -78,7 +78,10 @@ export class Removals {
     return this.#deps.records.access.watch(recordPrefix + folderId, listener)
   }
 
-  /** Reads and caches the record. With `repairs`, an admin adds missing removals, such as a former admin's. */
+  /**
+   * Reads and caches the record. With `repairs`, an admin also publishes the cached removals that the record lacks,
+   * such as those made by a former admin.
+   */
   refresh({ repairs = false, ...options }: Abortable & { repairs?: boolean } = {}): Promise<void> {
     return this.#turns.run(async () => {
       const stored = await this.#read(options)

@@ -25,7 +25,10 @@ export class MassReports {
   readonly #folder: SnapshotsFolder
   readonly #snapshots: FolderSnapshots
   readonly #turns = new Turns()
-  /** By ID of the snapshot: the last measurement, the content that it was made against, and when the next one is allowed. */
+  /**
+   * The last measurement of each mass change, by snapshot ID. `unixfsRoot` is the folder's content at that time, and
+   * `nextMs` is when it may be measured again.
+   */
   readonly #measured = new Map<string, { loss: Measured; unixfsRoot: string; nextMs: number }>()
   /** Caches the pairs of snapshots in which the later one lacks files of the earlier. */
   readonly #distinct = new Set<string>()
@@ -58,7 +61,10 @@ export class MassReports {
     return (await this.#snapshots.list()).some((one) => this.#isOpen(one))
   }
 
-  /** Dismisses the mass changes that have lost nothing outside a path whose versions an admin has just purged. */
+  /**
+   * Dismisses each mass change whose lost files are all at or below `names`, a path whose versions an admin has just
+   * purged.
+   */
   async dismissWithin(names: readonly string[], options: Abortable): Promise<void> {
     const { nodes, state } = this.#folder.state
     const within = names.map((name) => `${name}/`).join('')
@@ -88,8 +94,8 @@ export class MassReports {
   }
 
   /**
-   * True if a later mass change began with the same files, which shows that this mass change had been undone, perhaps
-   * unnoticed here.
+   * True if the snapshot of a later mass change has all the files of this one's snapshot. This mass change must then
+   * have been undone in between, even if this machine did not notice.
    */
   async #isSuperseded({ snapshot, ids }: Kept, later: readonly Kept[], options: Abortable): Promise<boolean> {
     const deps = { ...this.#deps, nodes: this.#folder.state.nodes }

@@ -121,7 +121,7 @@ export class FolderSnapshots {
         lockedUntilMs,
       }))
     }, options)
-    // A file may have been saved meanwhile.
+    // Copy unproven content into the store again, since a file may have been saved after the first pass.
     await this.#secureIfPossible(options)
     return findListed(await this.list(), label)
   }
@@ -169,7 +169,7 @@ export class FolderSnapshots {
       const label = automaticLabel('massChange', author.nowMs)
       const make = (dot: Dot): Snapshot => ({ kind: 'massChange', dot, label, atMs, top, loss })
       if (isShared) return addSnapshotEntry(state, author, make)
-      // The oldest stay, so that repeated damage cannot displace the last good state.
+      // At the limit, replace the newest local snapshot, so that repeated damage cannot displace the last good state.
       const others = (await this.local.snapshots()).sort((a, b) => a.dot.count - b.dot.count)
       const dot = { writer: author.writer, count: (others.at(-1)?.dot.count ?? 0) + 1 }
       await this.local.keepSnapshots([...others.slice(0, massLimits.keptMax - 1), make(dot)], deps.writer, this.#scope)
@@ -223,7 +223,10 @@ export class FolderSnapshots {
     await this.#applyRemovals(options)
   }
 
-  /** The names of the snapshots that have other content at or below a path than the folder has now, or cannot be read. */
+  /**
+   * The names of the snapshots that have content at or below a path which the folder no longer has there. Snapshots
+   * that cannot be read are included too.
+   */
   async holding(names: readonly string[], options: Abortable): Promise<string[]> {
     const { nodes, state } = this.#folder.state
     const found: string[] = []

@@ -36,7 +36,8 @@ export async function planUndo(
     if (later.kind === 'massChange' && later.atMs > snapshot.atMs)
       spans.push({ ...(await extentOf(nodes, later, top)), atMs: later.atMs })
   const isDuring = (timeMs: number): boolean => spans.some(({ atMs, endMs }) => timeMs >= atMs && timeMs <= endMs)
-  // Under a clock that is behind, only the end of the replaced version has a usable time.
+  // An entry is damage if it was written during a mass change. If its writer's clock was behind, the entry's own time
+  // is too early, so also check when the version that it replaced ended.
   const isDamage = ({ dot, atMs }: Entry, past: readonly Version[]): boolean =>
     isDuring(atMs) || past.some(({ by, untilMs }) => by && isSameDot(by, dot) && isDuring(untilMs))
   const isDamaged = ({ live, past }: Row): boolean =>
@@ -61,7 +62,7 @@ export async function planUndo(
     const [to, now] = [moves.get(path), moves.has(path) ? movedRow(path) : own]
     if (gone.every((entry) => hasContent(now?.live ?? [], entry))) continue
     const versions = gone.map((entry) => versionOf(entry, now)).filter((version) => belongsTo(extent, version))
-    // Without its version, the time of the damage is unknown.
+    // If the version has expired or was purged, the time of the loss is unknown, so treat the file as damaged.
     if (versions.includes(undefined) || (versions.length > 0 && isDamaged(now!))) {
       if (to === undefined) damaged.add(path)
       else redirects.set(to, before!.live)

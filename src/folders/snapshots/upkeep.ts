@@ -55,7 +55,8 @@ export class SnapshotUpkeep extends WakeableWorker {
 
   async expire(signal: AbortSignal): Promise<void> {
     if ((await this.#expired()).length === 0) return
-    // The schedule may have been raised while this machine was away.
+    // Merge the other machines' states first, and remove nothing unless all were merged. The schedule's counts may have
+    // been raised while this machine was offline.
     const { unreached, unmerged } = await this.#folder.mergeHeads(signal)
     if (unreached.length + unmerged.length === 0) await this.#snapshots.remove(await this.#expired(), { signal })
   }

@@ -49,7 +49,7 @@ export class HistoryBudget implements Worker {
     if (going.size > 0) {
       if (!(await this.#folder.kept.watch.allowsRemoval(signal)))
         return { next: 'later', delayMs: folderLimits.retryMs }
-      // The budget may have been raised while this machine was away.
+      // Read the setting again before purging: the budget may have been raised while this machine was offline.
       await this.#folder.refresh(signal)
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }
       await state.purge([], { only: ({ dot }) => going.has(keyOfDot(dot)), signal })

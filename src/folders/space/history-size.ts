@@ -13,7 +13,7 @@ import type { Directory, Entry, Row, State } from '../map/types.ts'
 export interface FileHistory {
   path: string
   bytes: number
-  /** Newest first, each with the bytes that no newer one has. */
+  /** The file's earlier versions, newest first. `bytes` counts only content that nothing newer has. */
   versions: { key: string; bytes: number }[]
 }
 
@@ -34,9 +34,10 @@ export async function historyOfFolder({ state: shared }: Source, options: Aborta
   if (known.has(state)) return known.get(state)!
   const sinceMs = state.top?.oldestMs ?? Number.POSITIVE_INFINITY
   const rows = await Array.fromAsync(rowsSince(nodes, state.top, sinceMs))
-  // A rename or a restore leaves a version whose content is current under another name, or in a later entry.
+  // Do not count content that is still current. A rename or a restore leaves a version whose content is current under
+  // another name, or in a later entry.
   const counted = new Set(rows.flatMap(([, { live }]) => live.flatMap(contentOf)))
-  // Versions that S3 has deleted.
+  // Also count the S3 versions that clients have deleted, which are still kept as history.
   for await (const [, row] of rowsSince(nodes, state.bucket, state.bucket?.oldestMs ?? Number.POSITIVE_INFINITY)) {
     const path = row.live.length === 0 && pathOfVersion(row.past[0]!)
     if (path) rows.push([path, row])

@@ -44,12 +44,15 @@ export class SpaceWatch implements Worker {
   readonly #headroom: Headroom
   readonly #log: Log
   /**
-   * By folder ID, the spare bytes at its last retry. The next retry needs more, or freeing the blocks of a failed
-   * attempt would trigger retries forever.
+   * The spare bytes at each folder's last retry, by folder ID. The next retry waits until more than that is free.
+   * Otherwise freeing the blocks of a failed attempt would trigger retries forever.
    */
   readonly #triedWith = new Map<string, number>()
   #ids = new Set<string>()
-  /** The collections requested since a folder became lean or the worker started, for the backoff. */
+  /**
+   * The number of garbage collections requested since a folder became lean or the worker started. The delay between
+   * them grows with it.
+   */
   #collections = 0
   #isIdle = true
 
@@ -60,7 +63,7 @@ export class SpaceWatch implements Worker {
   }
 
   onWork(wake: () => void): void {
-    // While a folder waits for space, this worker polls anyway.
+    // Wake this worker only if it is idle. While a folder waits for space, it polls anyway.
     this.#headroom.refusals.add(() => void (this.#isIdle && wake()))
   }
 

@@ -19,6 +19,9 @@ export interface StateDeps {
   isSafe: (state: State) => Promise<boolean>
   clock: Clock
   log: Log
-  /** Throws if the content of a write was stored for another folder, where nothing would keep it. */
+  /**
+   * Throws if a write has put its content where this folder would not keep it, as when the folder was made private
+   * during the write.
+   */
   requireContent?: (puts: readonly Put[], options: Abortable) => Promise<void>
 }

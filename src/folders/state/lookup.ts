@@ -79,7 +79,8 @@ export class StateLookup implements SharedLookup {
         }
       return rows
     }
-    // Garbage collection may have deleted the nodes of the previous top directory.
+    // If the incremental update fails, read all rows: garbage collection may have deleted the nodes of the previous top
+    // directory.
     const rows = await update(before).catch(() => update(undefined))
     this.#ruleRows = { names, rows }
     return rows
@@ -140,7 +141,7 @@ function versionsOf(rowName: string, row: Row | undefined, name: string): PathVe
     ended: 'by' in entry && entry.by ? { machine: machineOf(entry.by), atMs: entry.untilMs } : undefined,
   }))
   if (!row.below) return versions
-  // A directory can exist through its contents alone.
+  // Add a version for the directory, which can exist through its contents alone, without an entry of its own.
   const tag = tagOf({ entries: [], row: rowName })
   return [...versions, { item: { type: 'folder', mode: 0o755 }, tag, isCurrent: row.below.items > 0 }]
 }

@@ -26,7 +26,10 @@ export class MapRepair extends WakeableWorker implements Disposable {
   readonly #deps: FoldersDeps
   readonly #folders: Folders
   readonly #stopListening: () => void
-  /** Monotonic time of the next pass; undefined if none is needed. The last process may have left losses. */
+  /**
+   * The monotonic time of the next pass; undefined if none is needed. A pass is scheduled at the start, since blocks
+   * may have been lost in the previous run.
+   */
   #dueMs: number | undefined
   #attempts = 0
   #damaged: string[] = []
@@ -93,7 +96,10 @@ export class MapRepair extends WakeableWorker implements Disposable {
     return true
   }
 
-  /** Fetches the missing nodes below a state. Returns those that no member has; undefined if an absent member may have some. */
+  /**
+   * Fetches the missing map nodes of a state, and returns the nodes that no member has. Returns undefined if that is
+   * uncertain, as when nodes are missing and a member is offline.
+   */
   async #fetchMap({ state, others }: OpenFolder, root: CID, signal: AbortSignal): Promise<CID[] | undefined> {
     const { store, pins, membership } = this.#deps
     const { groups } = pins.pool

@@ -12,7 +12,7 @@ export interface StatePolicy {
   readonly mayUpgrade: () => boolean
   /** Throws UPGRADE_NEEDED unless every member can read form 3. */
   readonly requireUpgraded: (feature: string, options: Abortable) => Promise<void>
-  /** The error UPGRADE_NEEDED, unless every member can read form 4. */
+  /** Returns an UPGRADE_NEEDED error, or undefined if every member can read form 4, which long names need. */
   readonly longNamesRefusal: (options: Abortable) => Promise<Error | undefined>
   /** The retention period. */
   readonly keepMs: () => number

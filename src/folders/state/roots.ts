@@ -12,7 +12,7 @@ import { dropOfflineRoots } from '../offline/roots.ts'
 export interface RootsOptions {
   /** The folder's ID. */
   id: string
-  /** Identifies the index of this machine's disk. */
+  /** This machine's writer ID, which also identifies the file index of its directory. */
   writer: string
   /** How much of the folder this machine stores. Default: `all`. */
   keeps?: Keeps
@@ -68,8 +68,8 @@ export class StateRoots {
   }
 
   /**
-   * A block that links to written content, to serve as its root. Undefined if there is no content, or the state's root
-   * keeps it.
+   * Builds a block that links to newly written content, to serve as its garbage collection root. Undefined if there is
+   * no content, or if this machine stores the whole folder, so that the state's root keeps the content.
    */
   listOf(contents: readonly CID[]): Block | undefined {
     return this.keeps !== 'all' && contents.length > 0 ? Block.of(codecs.dagCbor, encodeCbor(contents)) : undefined
@@ -79,7 +79,10 @@ export class StateRoots {
     await this.#pins.keep(this.#names.written + list, list)
   }
 
-  /** `isOwn`: a local change, so the state is complete here if the previous one was. `writer` has its new blocks. */
+  /**
+   * Makes `state` the folder's stored state. `isOwn` marks a local change, after which all content is here if it was
+   * before. `writer` is the `BlockWriter` with the state's new blocks.
+   */
   async keepState(
     state: CID,
     {
@@ -114,8 +117,8 @@ export class StateRoots {
   }
 
   /**
-   * Updates the roots after `keeps` may have changed. Stored content may exist nowhere else, so it is protected like
-   * this machine's own writes.
+   * Updates the roots to match `keeps`, which may have changed since they were stored. If the machine does not keep
+   * everything, the content stored so far is protected like its own writes, since it may exist nowhere else.
    */
   async adapt(): Promise<void> {
     const { state } = this

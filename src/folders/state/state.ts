@@ -224,25 +224,29 @@ export class SharedState implements FolderState {
     })
   }
 
-  /** Dates that the state cannot store become 1970. */
+  /** Sets dates before 1970 to the start of 1970, if the state cannot store them. */
   async #withStorableDates(puts: readonly Put[], options: Abortable): Promise<readonly Put[]> {
     if (!puts.some(({ item }) => hasEarlyDate(item)) || (await this.admitEarlyDates(options))) return puts
     return puts.map((put) => (hasEarlyDate(put.item) ? { ...put, item: { ...put.item, mtimeMs: 0 } } : put))
   }
 
   /**
-   * A date before 1970 is stored in an extension, so it needs form 2 of the map, which potluck 0.1 cannot read.
-   * Upgrades the state if every member can read it then. False if it cannot store such dates.
+   * Tries to make the state able to store dates before 1970, and returns whether it can. Such a date is stored in an
+   * extension, so it needs form 2 of the map, which potluck 0.1 cannot read. The state is upgraded only if every member
+   * can read that form.
    */
   async admitEarlyDates({ signal }: Abortable): Promise<boolean> {
     if (this.#state.form > 1) return true
-    // This asks the members whose version of potluck is not known yet.
+    // Called only for its side effect: it queries the members whose version of potluck is not known yet.
     if (!this.mayUpgrade()) await this.policy.requireUpgraded('a date before 1970', { signal }).catch(() => {})
     await this.adapt({ signal }, Number.POSITIVE_INFINITY)
     return this.#state.form > 1
   }
 
-  /** Keeps content that the state lists already as if it had been written here. The caller must hold a lease on it. */
+  /**
+   * Protects content that the state already lists from garbage collection, as if it had just been written here. The
+   * caller must hold a lease on it.
+   */
   keepContent(contents: readonly CID[], options: Abortable): Promise<void> {
     return this.#change(options, async ({ writer }) => {
       const list = this.roots.listOf(contents)
@@ -330,7 +334,7 @@ export class SharedState implements FolderState {
     read: (top: Directory) => Promise<T>,
     options: RestoreOptions = {},
   ): Promise<T> {
-    // The lease must outlast the change, until `read` has finished.
+    // Take a separate lease, because the temporary tree must outlast the change, until `read` has finished.
     using _lease = this.#deps.store.lease('an earlier state of a folder')
     const root = await this.#change(options, async (deps) => {
       const { state } = await restoreState(deps, this.#state, names, { ...options, ...this.#writing('r'), atMs })
@@ -385,7 +389,7 @@ export class SharedState implements FolderState {
     return {
       ...deps,
       readRules: async (state) => {
-        // This very change may have written the ignore file.
+        // Flush first, since the change in progress may itself have written the ignore file.
         await deps.writer.flush()
         return await readRules({ ...source, state }, this.#deps.clock, options)
       },
@@ -394,7 +398,7 @@ export class SharedState implements FolderState {
 
   /** Merges another machine's state. Throws FOLDER_INVALID and fetch errors, in which case nothing has changed. */
   async join(root: CID, options: Abortable = {}): Promise<void> {
-    // A push in progress may deliver the same state, which then need not be fetched.
+    // Wait for a push in progress. It may deliver the same state, which then need not be fetched.
     if (this.#pushed) await this.#pushed
     await this.remote.once(root, () => this.#join(root, undefined, options))
   }
@@ -488,7 +492,7 @@ export class SharedState implements FolderState {
   ): Promise<T> {
     return this.#turns.run(async () => {
       signal?.throwIfAborted()
-      // The folder may have been reopened, and the new instance would miss this write.
+      // Refuse changes after closing: the folder may have been reopened, and the new instance would miss them.
       if (this.#isClosed)
         throw new FoldersError('FOLDER_PAUSED', 'the folder was closed meanwhile; try again', { retryable: true })
       return await this.#blocks.during({ reader, signal, given: unflushed }, async (changing) => {

@@ -41,7 +41,7 @@ export function isCommit({ writer }: Dot): boolean {
 
 /** True if the dot belongs to a restore, or to another change that came from neither a directory nor a commit. */
 export function isRestore({ writer }: Dot): boolean {
-  // The random part of a disk's writer ID can end in `r` too.
+  // The second test excludes a disk's writer ID whose random part happens to end in `r`.
   return /r(-\d+)?$/.test(writer) && !/~[\w-]{8}(=[\w-]{6})?(-\d+)?$/.test(writer)
 }
 
@@ -108,8 +108,8 @@ export class Writers {
   }
 
   /**
-   * This run's suffix. At the limit of writer IDs it reuses one at random, which a rolled-back run is unlikely to have
-   * chosen too.
+   * This run's suffix, chosen on first use. Once there are too many writer IDs, an earlier suffix is reused. It is
+   * picked at random, so that a run that a rollback has erased is unlikely to have used the same one.
    */
   #runFor(vector: Vector): string {
     if (this.#run !== undefined) return this.#run
@@ -123,7 +123,7 @@ export class Writers {
   }
 }
 
-/** Without `writers`, a state always writes as `writer`. */
+/** Chooses the writer ID for a change. Without `writers`, the ID is based on `writer` and has no suffix for the run. */
 export function writerOf(
   { writers, writer }: { writers?: Writers; writer: string },
   vector: Vector,

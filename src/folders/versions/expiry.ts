@@ -67,7 +67,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     if (state.state.forgottenMs > this.#deps.clock.nowMs()) await state.distrustForgotten({ signal })
     if (this.#offeredMs > state.state.forgottenMs && this.accepts(this.#offeredMs))
       await state.forget(this.#offeredMs, { signal })
-    // The period may have been extended while this machine was away.
+    // Read the retention period again before removing versions: it may have been extended while this machine was
+    // offline.
     if ((await this.#expiredBeforeMs()) !== undefined) {
       await this.#folder.refresh(signal)
       await state.forget(() => this.#expiredBeforeMs(), { signal })

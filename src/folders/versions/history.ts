@@ -89,8 +89,8 @@ export class FolderHistory {
   }
 
   /**
-   * Collects evidence from snapshots up to `atMs`. A less trusted source is used only where better ones were offline or
-   * lack a group.
+   * Collects evidence from snapshots up to `atMs`, starting with the most trusted source. A less trusted one is used
+   * only if the more trusted ones were offline at that time or lack a group.
    */
   async #before(
     folder: OpenFolder,
@@ -119,8 +119,8 @@ export class FolderHistory {
   }
 
   /**
-   * Uses the first readable snapshot after `atMs`. Its state has the earlier versions too, and later snapshots may be
-   * damaged.
+   * Collects evidence from the first readable snapshot after `atMs`. Its state has the earlier versions too, whereas
+   * the states of later snapshots may be damaged already.
    */
   async #after(
     folder: OpenFolder,

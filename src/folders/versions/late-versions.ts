@@ -4,7 +4,10 @@ import { decode, encode } from '@ipld/dag-cbor'
 import type { PassedTime } from '../../content/pins/retention.ts'
 import type { Table } from '../../core/ports.ts'
 
-/** When versions arrived, in proven elapsed time, and their earliest end. Lists are ascending in both values. */
+/**
+ * `atMs` is when some versions arrived, in proven elapsed time, and `endMs` is the earliest end among them. A list of
+ * arrivals ascends in both values.
+ */
 type LateArrival = readonly [atMs: number, endMs: number]
 
 export const lateVersionsKey = (id: string): string => `sightings/${id}`

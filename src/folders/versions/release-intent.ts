@@ -9,7 +9,7 @@ import { folderLimits } from '../limits.ts'
 
 const intent = row('intent', {
   atMs: count('time'),
-  /** Present until the versions that are older than this period have been removed. */
+  /** The shortened retention period. Set only in the row that waits for older versions to be removed. */
   keepMs: maybe(count('time')),
 })
 type Intent = TypeOf<typeof intent>
@@ -27,7 +27,10 @@ export class ReleaseIntent {
     ;[this.#dueKey, this.#waitingKey] = releaseIntentKeys(id)
   }
 
-  /** When versions were last removed on purpose. Undefined if that was too long ago to vouch for the present state. */
+  /**
+   * When an admin last removed versions here on purpose. Undefined after `releaseIntentMs`, since by then that removal
+   * no longer explains what the present state lacks.
+   */
   get dueMs(): number | undefined {
     return this.#read(this.#dueKey, folderLimits.releaseIntentMs)?.atMs
   }

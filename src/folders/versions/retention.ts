@@ -69,7 +69,10 @@ export class Retention {
     return this.#setting?.historyMaxBytes
   }
 
-  /** The period by which to delete versions now. A very short one may be a typing mistake, so it applies after a delay. */
+  /**
+   * The retention period to enforce now. A very short one may be a typing mistake, so for a while after it was set,
+   * this returns infinity and nothing expires.
+   */
   enforcedMs(nowMs: number): number {
     const graceMs = times.folderRetentionGraceMs
     const isPending = this.#setting && this.keepMs < graceMs && nowMs < this.#setting.atMs + graceMs
