@@ -59,14 +59,16 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     // software version supports it.
     const mayBalance = !known && !series && parts.upgrades.pending().length === 0
     const next = requested(known)
-    // The pin's requests are merged into its groups' records, where a replaced request stays unless it is marked ended.
+    // If the pin has groups, mark the requests that the new one replaces as ended. Requests are merged into the groups'
+    // records, so a request that was only left out would remain there.
     const isReplaced = ({ id }: PinRequest): boolean => !next.pinRequests.some((kept) => kept.id === id)
     const { ended } = known?.set ? withoutRequests(known, isReplaced, time.nowMs()) : next
     const pin = { ...next, ended, set, ...(mayBalance && isUneven(membership.view()) && { isBalanced: true }) }
     built?.requireUnexpired()
     await records.put(key, encodePin(pin), { context: record.context, signal })
     const noted = (error: unknown) => log.debug(sentenceOf(error))
-    // If this machine stores the record, the local write can be deferred: after a crash, the record has the request.
+    // If this machine stores the record, it can defer noting that the request was written: after a crash, it finds the
+    // request in its own copy of the record.
     const isDeferred = hasRequest(parts.coordinator.get(key)?.pin, id)
     if (pending) await holdings.requestWritten(pending, { isDeferred }).catch(noted)
     // Copy the pin's requests to its groups. If this fails, the pin's coordinator does it later.

@@ -41,7 +41,7 @@ export class AuditWorker implements Worker {
   #nextRoundMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the next scan for pins that need an audit. */
   #nextScanMs = Number.NEGATIVE_INFINITY
-  /** The number of the current batch, and the keys that it has yet to audit. */
+  /** The current batch: its sequence number (see `batchAt`), and the keys of the pins that it has yet to audit. */
   #batch: { number: number; keys: string[] }
   #isUnfinished = false
   #passed = 0
@@ -185,7 +185,8 @@ export class AuditWorker implements Worker {
     return [...peers].filter((peer) => peer !== membership.self && presence.seesPeer(peer))
   }
 
-  // Updates `#unanswered`. One missing answer is no failure, since it can be lost. Offline members are not counted.
+  // Updates `#unanswered`. A member fails only after repeated silence, because a single answer can be lost. Its count
+  // is reset when it answers or is offline.
   #countSilence(audited: readonly Audited[]): void {
     const { presence } = this.#deps
     const answered = new Set(audited.flatMap(({ peer, verdict }) => (verdict === 'silent' ? [] : [peer])))
@@ -199,7 +200,7 @@ export class AuditWorker implements Worker {
     const { coordinator, clock, log } = this.#deps
     const answer = tracked.answers.get(peer)
     const isUnresponsive = verdict === 'silent' && this.#isUnresponsive(peer)
-    // The holder may have reported its copy incomplete during the audit, or the group may have a new manifest.
+    // Ignore the verdict if, during the audit, the holder reported its copy incomplete or the group got a new manifest.
     if (answer?.state !== 'held' || (tracked.pin.group && tracked.pin.cid !== root)) return
     if (verdict === 'proven') {
       this.#passed++

@@ -1,6 +1,7 @@
 // Cluster time: the median of the members' clocks, whose readings arrive with their answers. Pins expire by wall time,
-// and one clock that is a day ahead must not expire them a day early. Of two middle values, the earlier counts. When
-// the local clock jumps, because it was set or the machine slept, all earlier readings are discarded.
+// and one clock that is a day ahead must not expire them a day early. With an even number of clocks, the earlier of the
+// two middle readings is used. When the local clock jumps, because it was set or the machine slept, all earlier
+// readings are discarded.
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { SleepWatch } from '../../base/sleep.ts'

@@ -86,7 +86,7 @@ export interface FolderSet extends StoredSet {
   ): Promise<Listed | undefined>
   /** Call before a commit makes `next` the current state. `stagers`: the machines that staged each of its manifests. */
   noteStaged(next: OpaqueState, stagers: Parts): void
-  /** Registers the encrypted CIDs of private blocks stored as plaintext, so that holding them needs no second copy. */
+  /** Registers the sealed CIDs of private blocks stored as plaintext, so that holding them needs no second copy. */
   recognize(blocks: readonly Block[], options: Abortable): Promise<void>
   /**
    * The state that a commit's last manifest ends with (`Listed.last`). Undefined if no online member has the manifest.
@@ -134,9 +134,9 @@ export interface BlockLevels {
 
 export interface Listed {
   manifests: CID[]
-  /** The listed blocks and those of the manifests; none if they exceed `inlineMax`. */
+  /** The listed blocks, plus the blocks that make up the manifests. Empty if they exceed `inlineMax`. */
   blocks: Pick<Block, 'cid' | 'bytes'>[]
-  /** The CID under which other machines know the last block: in a private folder, that of its encrypted form. */
+  /** The CID by which other machines know the last listed block. In a private folder, this is its sealed CID. */
   last: CID
   /** The blocks of the manifests, which the caller must store. */
   nodes: Block[]

@@ -20,11 +20,12 @@ export interface DiskEvents {
   onOverflow(listener: (events: number) => void): () => void
 }
 
-/** Enough to notice that files are deleted all over a tree. */
+/** How many subdirectories of each tree are watched. A few are enough to notice a deletion of the whole tree. */
 const subdirectoriesWatched = 8
 /**
- * This many events in one turn of the event loop, which drains the queue, count as a possible overflow. The queue holds
- * 16,384 by default, but events of closed watchers fill it without being counted here.
+ * Each turn of the event loop drains the kernel's queue, and this many events in one turn count as a possible overflow.
+ * The number is far below the queue's default size of 16,384, because events of closed watchers fill it without being
+ * counted here.
  */
 const eventsPerTurnMax = 2_048
 

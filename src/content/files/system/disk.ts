@@ -160,8 +160,8 @@ export interface Mark extends Place {
 }
 
 /**
- * The fingerprint of a path; undefined if it does not exist. It blocks, so use it for files just read or written: their
- * metadata is cached, and the thread pool would take ten times as long.
+ * The fingerprint of a path; undefined if it does not exist. The call blocks, so use it only for files that were just
+ * read or written. Their metadata is cached, and an asynchronous call would take ten times as long.
  */
 export function markAt(path: string): Mark | undefined {
   const stats = fs.lstatSync(path, { bigint: true, throwIfNoEntry: false })
@@ -198,8 +198,8 @@ export async function readAt(
 }
 
 /**
- * Reads a whole small file, without following a symbolic link. Throws NOT_FOUND_PATH, and SPECIAL_FILE if it is too
- * large or not a regular file.
+ * Reads a whole small file, without following a symbolic link. Throws NOT_FOUND_PATH if it is missing, and SPECIAL_FILE
+ * if it is too large or not a regular file.
  */
 export async function readSmall(path: string, mostBytes: number): Promise<Uint8Array> {
   const descriptor = await openToRead(path)
@@ -372,7 +372,8 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
   const listed = await whenFree(() =>
     call<fs.Dirent[]>('read', path, (done) => fs.readdir(path, { withFileTypes: true }, done)),
   )
-  // The replacement character stands for bytes that are not UTF-8, unless the name really has it.
+  // Node.js decodes invalid UTF-8 as U+FFFD, but a valid name can contain that character too. Names with it are checked
+  // below against their raw bytes.
   const isSure = (name: string) => !name.includes('\ufffd')
   const entries: FolderEntry[] = listed.filter(({ name }) => isSure(name))
   const misnamed: string[] = []

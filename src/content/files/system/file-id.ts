@@ -2,7 +2,8 @@
 // `stat` without `bigint` rounds those above 2^53, so that different files can get the same number. Pure.
 
 /**
- * A number below 2^53, and otherwise a bigint. A larger `number` is a rounded ID, as potluck stored them up to 0.4.0.
+ * An exact ID is a number if it is below 2^53, and otherwise a bigint. A `number` from 2^53 on is a rounded ID; potluck
+ * stored such IDs up to release 0.4.0.
  */
 export type FileId = number | bigint
 
@@ -16,7 +17,9 @@ export function isRounded(id: FileId | undefined): boolean {
   return typeof id === 'number' && id > Number.MAX_SAFE_INTEGER
 }
 
-/** The exact ID from a second `stat`. It stays rounded if that found another file, or none. */
+/**
+ * The exact ID, taken from a second `stat` with bigints. Returns `rounded` if that call found another file, or none.
+ */
 export function exactId(rounded: number, second: { ino: bigint } | undefined): FileId {
   return second && Number(fileIdOf(second.ino)) === rounded ? fileIdOf(second.ino) : rounded
 }

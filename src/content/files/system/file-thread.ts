@@ -152,7 +152,7 @@ function read(path: string, bytes: Uint8Array): number | undefined {
     let at = 0
     for (let count = 1; at < before.size && count > 0; at += count)
       count = fs.readSync(descriptor, bytes, at, before.size - at, at)
-    // By path, not by descriptor: a file that was replaced meanwhile has changed too.
+    // Check the path instead of the descriptor, to also detect a file that was replaced during the read.
     const after = describe(path)
     const ino = idOf(before, () => fs.fstatSync(descriptor, { bigint: true }))
     const isSame = after?.size === at && after.mtimeMs === before.mtimeMs && after.ino === ino

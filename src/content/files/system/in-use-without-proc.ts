@@ -16,7 +16,8 @@ export function usedByLsof(files: readonly { path: string; stats: fs.BigIntStats
   const used: string[] = []
   for (let at = 0; at < files.length; at += pathsPerCall) {
     const batch = files.slice(at, at + pathsPerCall)
-    // The exit code is 1 whenever one of the files is not open. Names are printed with escapes, so inodes are compared.
+    // Ignore the exit code, which is 1 whenever one of the files is not open. Match files by inode, because `lsof`
+    // escapes the names that it prints.
     const { stdout, error } = spawnSync('lsof', ['-w', '-n', '-P', '-Ffali', '--', ...batch.map(({ path }) => path)], {
       encoding: 'utf8',
       env: { PATH: '/usr/sbin:/usr/bin:/usr/local/sbin' },

@@ -31,7 +31,8 @@ function usedByProc(candidates: Candidate[]): Set<string> {
   const used = new Set<string>()
   for (const id of candidates.length > 0 ? list('/proc').filter((name) => /^\d+$/.test(name)) : []) {
     const maps = readText(`/proc/${id}/maps`)
-    // Empty for kernel threads, which have no files, and for other users' processes, whose descriptors are hidden too.
+    // Skip a process without a readable memory map. It is a kernel thread, which has no files, or belongs to another
+    // user, whose descriptors are hidden too.
     if (maps === '') continue
     for (const path of writtenBy(id, byName)) used.add(path)
     for (const mapped of identitiesIn(maps, / .w.s \w+ (\w+):(\w+) (\d+) /g)) held.add(mapped)
@@ -58,7 +59,7 @@ const sqliteWriteLock = /^\d+: (?:POSIX|OFDLCK) +\w+ +WRITE .* (\w+):(\w+):(\d+)
 
 /** True for each database to which SQLite may be writing. All false where the system does not list locks. */
 export function areLockedBySqlite(paths: readonly string[]): boolean[] {
-  // Twice, since one reading can skip entries.
+  // Read /proc/locks twice, because a single read can skip entries if locks change meanwhile.
   const held = new Set(identitiesIn(readText('/proc/locks') + readText('/proc/locks'), sqliteWriteLock))
   if (held.size === 0) return paths.map(() => false)
   const mounts = parseMounts(readText('/proc/self/mountinfo'))
@@ -85,7 +86,8 @@ function* writtenBy(id: string, byName: ReadonlyMap<string, Candidate[]>): Gener
     const isWritable = attempt(() => fs.lstatSync(link).mode & 0o200)
     if (!isWritable && !/^lock:.* (POSIX|FLOCK|OFDLCK) /m.test(readText(`/proc/${id}/fdinfo/${descriptor}`))) continue
     const open = attempt(() => fs.statSync(link, { bigint: true }))
-    // A pass-through mount shows the same file under another device number, so an equal mtime also counts as a match.
+    // A pass-through mount shows the same file under another device number, so the same inode on another device also
+    // matches if the mtime is equal.
     for (const { path, stats } of named)
       if (stats.ino === open?.ino && (stats.dev === open.dev || stats.mtimeNs === open.mtimeNs)) yield path
   }
@@ -103,7 +105,7 @@ function* identitiesIn(text: string, pattern: RegExp): Generator<string> {
 const readText = (path: string): string => attempt(() => fs.readFileSync(path, 'utf8')) ?? ''
 const list = (path: string): string[] => attempt(() => fs.readdirSync(path)) ?? []
 
-/** Ignores errors, because processes exit and close files at any moment, and those of other users are hidden. */
+/** Ignores errors, because processes exit and close files at any moment, and other users' processes are hidden. */
 function attempt<T>(call: () => T): T | undefined {
   try {
     return call()

@@ -56,7 +56,8 @@ export async function inheritAttributes(from: string, to: string): Promise<Local
   const lost = new Set<LocalAttribute>()
   if (names.length > 0) {
     const xattr = (await library())!
-    // Setting an attribute needs write permission, and setting an ACL changes the mode.
+    // Make the file writable, which setting an attribute requires. Its mode is restored afterwards, which also undoes
+    // any change of the mode by an ACL.
     await chmod(to, 0o600).catch(() => {})
     for (const name of names
       .filter((each) => !boundToContent.test(each))

@@ -73,7 +73,7 @@ function perform(task: Task, transfer: ArrayBuffer[] = []): Promise<Done> {
 function begin(): Worker {
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   return new Worker(new URL(`./file-thread.${extension}`, import.meta.url), {
-    // The flags of a host application, such as --input-type or --import, are meant for its own code.
+    // Do not inherit the host application's flags, such as --input-type or --import. They are meant for its own code.
     execArgv: [],
     env: { ...process.env, NODE_OPTIONS: '' },
     resourceLimits: { maxYoungGenerationSizeMb: 1 },
@@ -143,7 +143,7 @@ export async function addAll(run: AddRun, paths: string[]): Promise<(Part | unde
       const cid = cids && cidFrom(cids.subarray(at * cidBytes, (at + 1) * cidBytes))
       const leaf = await run.putLeaf(bytes!.subarray(start, end), 0, paths[at]!, { cid })
       start = end
-      // The root of a file of one leaf is that leaf.
+      // The file is complete: it has only one leaf, which is also its root.
       run.files++
       parts.push(leaf)
     }
@@ -189,7 +189,8 @@ export async function moveAll(
   moves: { from: string; to: string }[],
   { replaces = false } = {},
 ): Promise<(Described | null | undefined | Error)[]> {
-  // The thread cannot wait for a virus scanner to close one file without holding up all others.
+  // On Windows, a move may have to wait until a virus scanner closes the file. Bypass the worker thread there, because
+  // in it that wait would delay all other files.
   if (platform.hasSharingViolations)
     return await Promise.all(moves.map(({ from, to }) => moveOne(from, to, replaces).catch((error: Error) => error)))
   const { results } = await perform({ do: 'move', moves, replaces })

@@ -41,7 +41,10 @@ export async function mountInstanceOf(device: number): Promise<string | undefine
   }
 }
 
-/** The properties of a file system that no experiment reveals without a remount or a power cut. */
+/**
+ * The properties of a file system that are looked up by its type, because testing for them would need a remount or a
+ * power cut.
+ */
 export interface FileSystemType {
   type: string
   /** A file keeps its inode number across mounts. */

@@ -35,7 +35,7 @@ export function evictedSize(stub: Uint8Array): number | undefined {
 
 /** Devices on which some file has had allocated blocks. Some FUSE drivers report zero blocks for every file. */
 const devicesWithBlocks = new Set<number>()
-/** NTFS and APFS can store this much in a file's metadata. */
+/** NTFS and APFS can store a file of this size within its metadata, so it may lack blocks and not be a placeholder. */
 const inlineBytesMax = 4_096
 
 /**
@@ -78,7 +78,7 @@ const systemCheck = systemFunction((ffi): ((path: string) => boolean) => {
   const { functions } = ffi.dlopen(null, {
     getattrlist: { arguments: ['string', 'pointer', 'pointer', 'uint64', 'uint32'], return: 'int32' },
   })
-  // A `struct attrlist`. The answer has its own length, and then `st_flags`.
+  // The request is a `struct attrlist`. The answer is a 4-byte length followed by `st_flags`.
   const request = Buffer.from(Uint32Array.of(macos.bitmapCount, macos.commonFlags, 0, 0, 0, 0).buffer)
   const answer = Buffer.alloc(8)
   return (path) =>

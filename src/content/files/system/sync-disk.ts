@@ -8,8 +8,8 @@ import { fileIoTimes } from '../limits.ts'
 import { fileSystemAt } from './mounts.ts'
 
 /**
- * Reads one path per line, and prints `y` or `n` for success or failure. It exits when its input closes, and so with
- * this process.
+ * Reads one path per line, and prints `y` or `n` for success or failure. It exits when its input closes, so it does not
+ * outlive this process.
  */
 const script = 'while IFS= read -r path; do if sync -f -- "$path"; then printf y; else printf n; fi; done'
 

@@ -74,7 +74,7 @@ class CborLinkScanner {
     return true
   }
 
-  /** The number or length at the start of an item of this kind. */
+  /** Reads the number or length that starts the next item, which must have the major type `kind`. */
   #head(kind: number): number {
     const first = this.#bytes[this.at++]
     if (first === undefined || first >> 5 !== kind) return -1

@@ -30,7 +30,7 @@ interface Changing extends ChangeHamtDeps {
 /** The content of a slot after the changes: one entry, a deeper level, or nothing. */
 type SlotContent = { entry: Hashed } | { part: Part } | undefined
 
-/** The hexadecimal digits in a slot's name, which are equally many for every fan-out that a profile can have. */
+/** The number of hexadecimal digits in a slot's name. It is the same for every fan-out that a profile can have. */
 const digits = slotDigits(8)
 
 /**
@@ -139,7 +139,10 @@ function entryOf(profile: Profile, { name: named, cid, tsize }: Link): Hashed {
   return { hash: hashOf(profile, name), entry: packed({ name, cid, tsize }) }
 }
 
-/** True if the names and CIDs alone are too many for one block. Reads no more than it takes to know that. */
+/**
+ * True if the entries' names and CIDs alone exceed the profile's size limit for an unsharded directory. Stops reading
+ * levels as soon as they do.
+ */
 async function isLarge(deps: ChangeHamtDeps, links: Link[]): Promise<boolean> {
   let bytes = 0
   const levels: CID[] = []

@@ -59,7 +59,7 @@ export function decodePb(bytes: Uint8Array, begins = ''): PbNode {
   return { data, links }
 }
 
-/** Only the CIDs of the links, with the same checks. `skipRaw` allows leaving out those of raw blocks. */
+/** Like `decodePb`, but returns only the CIDs of the links. `skipRaw` omits raw CIDs that have a SHA-256 hash. */
 export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
   const cursor = new Cursor(bytes)
   const cids: CID[] = []
@@ -72,7 +72,7 @@ export function decodePbLinks(bytes: Uint8Array, skipRaw: boolean): CID[] {
 /** Receives the positions of a link's CID and name. */
 type OnLink = (cidAt: number, cidEnd: number, nameAt: number, nameEnd: number, tsize: number) => void
 
-/** Returns the node's data. */
+/** Parses a node, calls `onLink` for each of its links, and returns its data field. */
 function readNode(cursor: Cursor, onLink: OnLink): Uint8Array | undefined {
   let data: Uint8Array | undefined
   let linksBegun = false

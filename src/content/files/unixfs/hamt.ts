@@ -48,7 +48,7 @@ export function* levelBlocks(
   )
 }
 
-// `entries` must be sorted by hash, so that those of each slot are adjacent at every level.
+// `entries` must be sorted by hash, so that the entries of each slot are adjacent at every level.
 function* level(profile: Profile, entries: Hashed[], depth: number, more?: Uint8Array): Generator<Block, Part> {
   const links: Link[] = []
   if (depth === levelsMax(profile.shardBits))
@@ -98,7 +98,7 @@ export function nameHash(name: string): Uint8Array {
   return murmur364.encode(Buffer.from(name)) as Uint8Array
 }
 
-/** The slot of a hash at a level, as links name it; undefined below the last level. */
+/** The hexadecimal name of the slot that a hash selects at `depth`; undefined if the hash has too few bits for it. */
 export function slotAt(hash: Uint8Array, depth: number, slotBits: number): string | undefined {
   const start = depth * slotBits
   if (start + slotBits > hashBits) return undefined

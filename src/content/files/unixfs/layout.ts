@@ -35,7 +35,8 @@ export class FileLayout {
     }
   }
 
-  // A full node is closed only when the next part arrives: the last one may turn out to be the root.
+  // A full node is closed only when the next part arrives. If none does, the node may be the root, which `finish` must
+  // build with the file's mode and time.
   #addAt(level: number, part: Part, done: Block[]): void {
     if (!this.#levels[level]) this.#levels[level] = []
     if (this.#levels[level].length === this.#profile.linksMax) this.#addAt(level + 1, this.#close(level, done), done)

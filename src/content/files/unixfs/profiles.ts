@@ -10,7 +10,7 @@ export interface Profile {
   /** Leaves contain only the file's bytes. This is required for referencing a user's file instead of copying it. */
   rawLeaves: boolean
   chunkBytes: number
-  /** Links of a file's inner node, at most. */
+  /** The maximum number of links in an inner node of a file. */
   linksMax: number
   /** What is compared with `shardAboveBytes`: the size of the directory's block, or only its names and CIDs. */
   shardBy: 'block-bytes' | 'links-bytes'

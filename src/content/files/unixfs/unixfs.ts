@@ -117,7 +117,10 @@ export function leafBlock(
   return nodeBlock(profile, new UnixFS({ type: profile.isTrickle ? 'raw' : 'file', data: bytes }), [], more)
 }
 
-/** An inner node of a file. Not encoded by ipfs-unixfs: protons-runtime 7.1.2 writes junk for numbers from 2^31 to 2^32. */
+/**
+ * An inner node of a file. It is encoded here instead of by ipfs-unixfs, whose dependency protons-runtime 7.1.2 writes
+ * junk for numbers from 2^31 to 2^32.
+ */
 export function fileBlock(profile: Profile, parts: Part[], more?: Uint8Array): Block {
   const sizeBytes = parts.reduce((sum, part) => sum + part.sizeBytes, 0)
   const linkSizes = parts.flatMap((part) => varintField(4, part.sizeBytes))

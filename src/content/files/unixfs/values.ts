@@ -16,7 +16,7 @@ export function blockOfValue(value: unknown): Block {
   orInvalid('this value cannot be stored', () => requirePlain(value))
   const bytes = orInvalid('this value cannot be stored', () => new Uint8Array(dagCbor.encode(value)))
   if (bytes.byteLength > limits.blockBytesMax) throw valueTooLarge()
-  // The encoder accepts some values that no decoder does.
+  // Check that the bytes can be decoded, because the encoder accepts some values that the decoder rejects.
   orInvalid('this value could not be read again', () => dagCbor.decode(bytes))
   return Block.of(codecs.dagCbor, bytes)
 }

@@ -100,7 +100,10 @@ class Clearing {
     return isGone
   }
 
-  /** Removes, where allowed, the entries of a directory that are not in the content. Returns those that remain. */
+  /**
+   * Handles the entries of a directory that are not in the content. If removal was requested, removes the ones that an
+   * earlier `get` wrote and that are unchanged. Returns the entries that remain.
+   */
   async #extra(
     path: string,
     { before, here }: { before: ReadonlyMap<string, string>; here: ReadonlySet<string> },

@@ -13,7 +13,10 @@ import { writeWhole } from './temporary.ts'
 export interface Gathered extends SmallFile {
   /** Moves the file to its final path. Used only if the batch is small, or the batched write or move has failed. */
   place: (temporary: string, path: string) => Promise<void>
-  /** Called once the file is at its path, with its inode and change time, or with undefined if `place` moved it. */
+  /**
+   * Called once the file is at its path. The argument is its inode and change time, or undefined if the file was moved
+   * individually by the `place` function above.
+   */
   onPlaced?: (place: Place | undefined) => void
 }
 

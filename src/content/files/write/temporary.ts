@@ -130,8 +130,8 @@ export function isTemporary(path: string): boolean {
 export async function removeLeftovers(folder: string, except: ReadonlySet<string> = new Set()): Promise<string[]> {
   const names: string[] = []
   const { entries } = await readFolder(folder)
-  // Compare only the random suffixes, because a file system may list a name in another spelling than it was created
-  // with.
+  // Recognize the files that this process is writing by their random suffixes alone, because a file system may change
+  // the case or Unicode form of the rest of a name.
   let active: Set<string> | undefined
   const isActive = (name: string): boolean => {
     active ??= new Set(underWay.values().map((path) => path.slice(-16)))
@@ -148,7 +148,8 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
 }
 
 /**
- * True if another running process has this ID. In a container, a dead writer may have had the same ID as this process.
+ * True if another running process has this ID. This process's own ID gives false, because in a container an earlier
+ * writer that has died may have had the same ID.
  */
 function isOtherProcess(id: number): boolean {
   if (id === process.pid) return false

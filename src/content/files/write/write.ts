@@ -110,7 +110,7 @@ class Writing implements AsyncDisposable {
   readonly #pieces: WrittenPieces | undefined
   readonly #whole: WholeFiles | undefined
   readonly #groups: LeafGroups
-  /** Files that an earlier run has begun. */
+  /** The partial files that can be resumed, by `partialFileKey`. */
   #begun: ReadonlyMap<string, HalfWritten>
   readonly #lanes: Lanes
   readonly #options: WriteOptions
@@ -200,7 +200,7 @@ class Writing implements AsyncDisposable {
         await this.#fill(await this.#reader.get(folder.cid, { signal: this.#lanes.signal }), folder.path, { fresh })
       } else {
         await this.#groups.send()
-        // Entries still in flight may turn out to be directories.
+        // Wait for the entries in flight before finishing, because they may turn out to be more directories to fill.
         await this.#lanes.idle()
         if (this.#folders.length === 0) return
       }
@@ -377,7 +377,8 @@ class Writing implements AsyncDisposable {
   }
 
   /**
-   * Moves a file into place. A file created at the path during the download is protected like one that existed before.
+   * Moves a file into place. Without `overwrite`, a file that appeared at the path during the download is kept, and
+   * TARGET_EXISTS is thrown if it has other content.
    */
   async #place(temporary: string, path: string, file: { cid: CID; sizeBytes: number }): Promise<void> {
     if (this.#options.overwrite) await rename(temporary, path)

@@ -220,7 +220,8 @@ export class WholeFiles implements AsyncDisposable {
 
   /** Records a file that has reached its final path. */
   add({ cid, path, sizeBytes }: { cid: CID; path: string; sizeBytes: number }): void {
-    // Only a raw block equals the file's bytes. The root of the whole download is in the store anyway.
+    // Skip a block that is not raw, because its bytes differ from the file's. Also skip a download that is a single
+    // file, because its root block is in the store anyway.
     if (cid.code !== codecs.raw || path === this.#folder) return
     this.#waiting.push({ path, blocks: [{ cid, offset: 0, length: sizeBytes }] })
     if (this.#waiting.length >= fileIoLimits.folderNotesTogether) this.#note()

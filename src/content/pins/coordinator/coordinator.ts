@@ -57,32 +57,31 @@ export class Coordinator extends WakeableWorker {
   readonly #sleep: SleepWatch
   /** Every pin or group whose record this machine owns, whichever owner coordinates it. */
   readonly #pins = new Map<string, TrackedPin>()
-  /**
-   * Record keys. `#due`: to be decided in the next step. `#unsettled`: decided again at growing intervals.
-   * `#unproven`: a holder waits for its first audit.
-   */
+  /** The keys of the pins to decide on in the next step. */
   #due = new Set<string>()
+  /** The keys of the pins with work left. They are decided on again at growing intervals. */
   readonly #unsettled = new Set<string>()
+  /** The keys of the groups with a holder that waits for its first audit. */
   readonly #unproven = new Set<string>()
   /** Keys that were due when a step was full. */
   readonly #leftOver = new Set<string>()
-  /** New small pins that wait to be handled as one batch, and the earliest time of the next batch. */
+  /** The keys of new small pins that wait to be handled as one batch. */
   readonly #gathered: string[] = []
+  /** The earliest monotonic time at which the next batch of `#gathered` is handled. */
   #gatherUntilMs = Number.NEGATIVE_INFINITY
   readonly #queues = new Map<PeerId, QueuePosition>()
   /** When the unsettled small pins were last due. */
   #smallDueAtMs = Number.NEGATIVE_INFINITY
   #unsettledEveryMs: number = pinTimes.unsettledMs
-  /** Monotonic times: when the unsettled pins were last due, and when all were. */
+  /** The monotonic time at which the unsettled pins were last made due. */
   #unsettledAtMs = Number.NEGATIVE_INFINITY
+  /** The monotonic time of the last periodic sweep, which makes all pins due. */
   #sweptAtMs: number | undefined
   /** Cluster time of the next expiry of a pin request. */
   #nextEndMs = Number.POSITIVE_INFINITY
-  /**
-   * As of the last step: the incarnation number of each online member, which changes when the member returns, and a
-   * fingerprint of the other cluster state that affects plans.
-   */
+  /** The incarnation number of each member that was online at the last step. It changes when the member returns. */
   #present = new Map<PeerId, number>()
+  /** A fingerprint of the cluster state that affects plans, as of the last step. */
   #clusterFingerprint = ''
   onUnproven: () => void = () => {}
 
@@ -134,8 +133,9 @@ export class Coordinator extends WakeableWorker {
   }
 
   /**
-   * Records a small pin's holders early when its status is queried: the caller may be waiting for fewer copies than are
-   * wanted, and a copy counts only once it is recorded.
+   * Called when a pin's status is queried. If a small pin has no recorded holders, and a proof has waited for
+   * `awaitedRecordMs`, the next step writes the record without waiting for the other holders. The caller may need fewer
+   * copies than are wanted, and a copy counts only once it is recorded.
    */
   askedAbout(key: string): void {
     const tracked = this.#pins.get(key)
@@ -238,7 +238,8 @@ export class Coordinator extends WakeableWorker {
     await this.#deps.presence.update()
     this.#noticeMembers()
     const mayExpire = await mayEndRequests(this.#deps, this.copies, signal)
-    // Unless another member's clock confirms the time, a fast local clock could expire requests early.
+    // Look for expired requests only if they may be ended now. Without another member's clock to confirm the time, a
+    // fast local clock could expire them early.
     if (mayExpire) this.#noticeExpiries()
     const decisions = this.#decide(this.#bounded(this.#takeDue()), mayExpire)
     this.#applyOutcome(await abortable(execute(this.#deps, decisions, signal), signal))
@@ -290,8 +291,8 @@ export class Coordinator extends WakeableWorker {
   }
 
   /**
-   * The unsettled pins to check. The interval for small pins is at least 1 ms per unsettled pin, so that a large
-   * backlog takes a bounded share of the time.
+   * The unsettled pins to check now. With N unsettled pins, the small ones are included at most every N milliseconds,
+   * so that a large backlog takes a bounded share of the time.
    */
   #unsettledDue(nowMs: number): Iterable<string> {
     if (nowMs - this.#smallDueAtMs < this.#unsettled.size)

@@ -85,7 +85,8 @@ function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input
 function decideRequested(tracked: TrackedPin, input: DecisionInput): Decision {
   const [{ pin, answers, released }, { presence, nowMs }] = [tracked, input]
   const plan = planFor(input, tracked, { nowMs })
-  // A member that had no space is asked again, but left out of the main plan, or each retry would show a missing copy.
+  // When it is time to retry a member that had no space, a second, optimistic plan decides whether to ask it. The main
+  // plan leaves that member out, because otherwise each retry would show a missing copy.
   const retries = answers.values().some((answer) => isWorthAsking(answer, nowMs))
   const toAdd = [...plan.toAdd, ...(retries ? planFor(input, tracked, { nowMs, isOptimistic: true }).toAdd : [])]
   const { length } = plan.target
@@ -122,7 +123,8 @@ function isReportExpected({ answers }: TrackedPin, peer: PeerId, { nowMs, queues
   const [answer, queue] = [answers.get(peer), queues?.get(peer)]
   if (!answer?.isQueued) return false
   const { atMs, advancedAtMs } = answer
-  // The member has gone on to later pins, so this one's report may have been lost.
+  // The member has reported on pins that it accepted later, so the report on this pin may have been lost. Wait for it
+  // only until `silenceMs` after the last answer about this pin.
   if (queue && queue.acceptedAtMs > atMs) return nowMs - atMs < smallPins.silenceMs
   // Wait longer for a member that has confirmed that the pin is still queued: it is slow, and no report was lost.
   const silenceMs = smallPins.silenceMs + 10 * Math.max(0, atMs - advancedAtMs)
@@ -160,7 +162,10 @@ function requestsTo(
   return requests
 }
 
-/** The record with the holders and proofs that are known now, if it is to be written. */
+/**
+ * Builds the record with the current holders and proofs. `write` is undefined if nothing has changed or the change can
+ * wait. `unrecordedAtMs` is the time since which the recorded proofs have been out of date.
+ */
 function nextRecord(
   tracked: TrackedPin,
   plan: Plan,
@@ -179,7 +184,7 @@ function nextRecord(
   const isRefuted = pin.proven?.some((peer) => !proven.includes(peer))
   const isDue =
     unrecordedAtMs !== undefined && (plan.isHeld || isRefuted || nowMs - unrecordedAtMs >= pinTimes.unsettledMs)
-  // The first holders of a small pin are recorded with their proofs, in one write.
+  // While a target has a new small pin queued, delay recording the holders, so that one write has their proofs too.
   const mayWait = pin.holders.length === 0 && plan.target.some((peer) => answers.get(peer)?.isQueued)
   const isChanged = (accepted.length > 0 && !mayWait) || plan.toRemove.length > 0 || isSplit
   return { write: isChanged || isDue ? { ...pin, holders, proven } : undefined, unrecordedAtMs }

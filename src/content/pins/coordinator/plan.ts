@@ -68,7 +68,8 @@ export function planPin(situation: Situation): Plan {
   return {
     ...chosen,
     toAdd: unnamed,
-    // An absent holder may have the last copy, so it stays until the targets have theirs. Without a target, all stay.
+    // A surplus holder, even an offline one, may have the last copy, so it stays until all targets have theirs. A full
+    // holder is removed at once, and so is one that has left, provided that there is a target.
     toRemove: extra.filter((peer) => standing(peer).full || (target.length > 0 && (isHeld || standing(peer).left))),
   }
 }
@@ -76,7 +77,8 @@ export function planPin(situation: Situation): Plan {
 function targetOf(situation: Situation): { target: PeerId[]; server: PeerId | undefined } {
   const { named, copies, walk, preferred = [], standing } = situation
   const able = walk.filter(({ peer }) => canHold(standing(peer)))
-  // Copies that went to other members while a sleeper was off stay there when it wakes, unless it adds a zone.
+  // If the pin has enough holders, do not move a copy to a sleeper whose zone already has a holder of the same kind
+  // (storage machine or not), unless it is preferred. Copies made while it was off then stay where they are.
   const holding = able.filter(({ peer }) => named.includes(peer))
   const isPassedOver = ({ peer, zone, sleeps, isStorage }: Candidate): boolean =>
     sleeps === true &&

@@ -99,14 +99,15 @@ export function reportOn(
   const holders = [...peers]
     .map((peer) => holderOf(tracked, peer, plan, { coordinator, presence }))
     .filter((holder) => holder !== undefined)
-    // An excluded member refuses as if it were full, but more room would not help.
+    // Omit the refusal of a member that the group's placement excludes. It answers `full`, but more room would not
+    // help.
     .filter(({ peer, state }) => state !== 'full' || !tracked.pin.group?.placement.excluded.includes(peer))
   const rates = [...tracked.answers.values()].map(({ bytesPerSecond }) => bytesPerSecond)
   const { copiesWithAway, absent } = keptBy(tracked, holders, { coordinator, presence })
   const obstacle = whyNot(tracked, plan, { holders, kept: copiesWithAway }, { coordinator, presence })
   return {
     pin,
-    // A target that is not recorded yet would release the copy that is counted here.
+    // Every target must also be in the record, because an unrecorded one could still release its copy.
     enough: plan.isHeld && plan.toAdd.length === 0,
     holders,
     bytesPerSecond: rates.reduce((sum, rate) => sum + rate, 0),
@@ -148,8 +149,8 @@ function holderOf(
       why: 'the machine is online, but does not answer requests about pins',
     }
   if (!answer) return { peer, state: 'asked', doneBytes: 0, why: undefined }
-  // The member's progress report arrived after it was released. It will not be asked or audited soon, so it would be
-  // shown as fetching indefinitely.
+  // Omit a member whose progress report arrived after it was released. It will not be asked or audited soon, so it
+  // would be shown as fetching indefinitely.
   const isPending = answer.state === 'fetching' || (answer.awaitsProof && answer.failedAudits === 0)
   if (isPending && tracked.released.has(peer) && !isNamed && !target.includes(peer)) return undefined
   const { doneBytes, why } = answer
@@ -161,7 +162,8 @@ function holderOf(
       why: 'the machine reports a complete copy, but the copy failed verification',
     }
   if (answer.awaitsProof) return { peer, state: 'fetching', doneBytes, why }
-  // A member with a copy that is not in the record is about to be recorded, or released.
+  // This member has a copy but is not in the record. A target is shown as fetching until it is recorded. Any other
+  // member is about to be released, and is omitted.
   if (answer.state === 'held' && !isNamed)
     return target.includes(peer) ? { peer, state: 'fetching', doneBytes, why } : undefined
   if (answer.state === 'held' && !coordinator.confirms(tracked, peer))
@@ -195,7 +197,7 @@ function whyNot(
   const possible = coordinator.possibleFor(pin)
   const isTooLarge = pin.sizeBytes > coordinator.largestRoom && !pin.group?.placement.preferred.length
   const onAll = { cause: 'members', why: onAllText(pin, pin.group ? Math.max(possible, held) : possible) } as const
-  // No absent member could add a copy.
+  // Every possible holder has a copy, so the cause is the number of members, even if some are offline.
   if (held >= possible && !isTooLarge && holders.length === held) return onAll
   // A group's reason omits the number of copies, since other groups may have fewer. `summarize` adds the number.
   const away = (why: string) => ({ cause: 'away', why: why + (pin.group ? '' : keptText(kept)) }) as const
@@ -247,8 +249,8 @@ export function tooLarge(
 }
 
 /**
- * `absent`: the offline holders that have proven their copies and are expected back. `copiesWithAway`: their copies
- * plus those of online members, or 0 if no online member has one.
+ * Counts copies, including offline ones. `absent` lists the offline holders that have proven their copies and are
+ * expected back. `copiesWithAway` is their number plus the online copies, or 0 if no copy is online.
  */
 function keptBy(
   tracked: TrackedPin,

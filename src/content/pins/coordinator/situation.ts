@@ -112,7 +112,8 @@ export function standingOf(
   const answer = tracked.answers.get(peer)
   const others = holders.some((other) => other !== peer && isConfirmed(tracked, other, nowMs))
   const isNamed = holders.includes(peer)
-  // A recorded holder of a group lacks whatever was appended after it went offline.
+  // For a group, being in the record is not enough, because a holder lacks whatever was appended after it went offline.
+  // Its copy must also be proven.
   const mayHaveCopy = isNamed && (!group || proven?.includes(peer) || isConfirmed(tracked, peer, nowMs))
   // If no member has a complete copy of a group, even a full holder may have a needed part, so it is not removed.
   const mayHavePart = group !== undefined && !others && !group.placement.excluded.includes(peer)
@@ -127,7 +128,8 @@ export function standingOf(
     unfit:
       (answer !== undefined && isUnfit(answer, nowMs, { isOptimistic, others })) ||
       presence.isUnresponsive(peer, { hasCopy: isNamed }) ||
-      // A member that may have a copy is waited for. A new copy goes to an online member.
+      // Do not choose a member that has long been offline and has no current copy, unless it is a sleeper that will
+      // catch up (`lags`). An offline member that may have a copy is waited for.
       (isBehind && !lags),
   }
 }

@@ -32,8 +32,9 @@ export interface HolderAnswer extends Readonly<HolderProgress> {
 
 interface TrackedRecord {
   readonly pin: Pin
-  /** The version of the record, and whether it has siblings. */
+  /** The version of the record, which a write passes to replace this value. */
   readonly context: string
+  /** True if the record has several concurrent values (siblings). */
   readonly isSplit: boolean
 }
 
@@ -143,7 +144,8 @@ export function forgetAnswers(tracked: TrackedPin, peer?: PeerId): void {
 }
 
 /**
- * Marks a member as released and forgets its answer. A failure is kept, or the member would be chosen again at once.
+ * Marks a member as released and forgets its answer. An answer that shows a failure or a stuck fetch is kept, because
+ * otherwise the member would be chosen again at once.
  */
 export function noteReleased(tracked: TrackedPin, peer: PeerId, nowMs: number): void {
   change(tracked, { released: new Set([...tracked.released, peer]) })
@@ -187,8 +189,9 @@ function isStuck({ state, advancedAtMs }: HolderAnswer, nowMs: number): boolean 
 }
 
 /**
- * True for a member that should not be chosen as a holder. `isOptimistic`: old failures are ignored. `others`:
- * another member has a copy, so a failure to fetch is this member's own.
+ * True for a member that should not be chosen as a holder. With `isOptimistic`, failures that are old enough for a
+ * retry are ignored. A failed fetch counts only if another holder has a copy (`others`), because otherwise the member
+ * may have had no source.
  */
 export function isUnfit(
   answer: HolderAnswer,

@@ -31,8 +31,8 @@ export function custodyOf(
 ): { isKept: boolean; copies: number; label: string | undefined } {
   const keys = new Set(custody.entries().map((entry) => entry.key))
   const found = Array.from(keys, (one) => custody.observed(one)).flatMap((seen) => (seen?.pin === key ? [seen] : []))
-  // Report the lowest number, because index groups, which hold the blocks with links, can have more copies than their
-  // pin.
+  // Report the lowest number of copies, because index groups, which hold the blocks with links, can have more copies
+  // than their pin.
   const [least] = found.sort((a, b) => a.copies - b.copies)
   return { isKept: least !== undefined, copies: least?.copies ?? 0, label: least?.label }
 }

@@ -87,7 +87,7 @@ export class Custody {
     return Array.from(this.#deps.table.range(rowsBelow(observedPrefix)), ([row]) => row.slice(observedPrefix.length))
   }
 
-  /** All entries, or those of one record or one set. */
+  /** Lists the entries. `of` limits them to one record or one set. */
   entries(of?: { key: string } | { set: string }): CustodyEntry[] {
     const start = !of ? '' : 'key' in of ? `${of.key} ` : prefixOfSet(of.set)
     const found = Array.from(this.#deps.table.range(rowsBelow(prefix + start)), ([, value]) => entries.decode(value))
@@ -98,7 +98,10 @@ export class Custody {
     return this.entries().flatMap(({ root, isHeld }) => (isHeld ? [CID.parse(root)] : []))
   }
 
-  /** Remembers a value of a record. `isComplete`: all blocks of its root are here. */
+  /**
+   * Adds a record's value to its local history and, for a folder's group, to the journal. Does nothing unless the
+   * record is tracked. `isComplete` means that all blocks of its root are stored here.
+   */
   async observe(key: string, pin: Pin, { isComplete = false } = {}): Promise<void> {
     if (!this.tracks(key)) return
     await this.#turns.run(key, async () => {
@@ -118,7 +121,10 @@ export class Custody {
     })
   }
 
-  /** Takes a group's manifest into custody if `next`, which replaces it, lacks any of its live blocks. */
+  /**
+   * Takes a group's manifest into custody if `next`, which replaces it, lacks any of its live blocks. Does nothing if
+   * custody is inactive, or an entry from the current `bucketMs` interval already protects those blocks.
+   */
   async beforeReplace(copy: Copy, next: CID): Promise<void> {
     if (!this.isActive || copy.root.equals(next)) return
     await this.#turns.run(copy.key, async () => {

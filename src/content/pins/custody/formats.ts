@@ -41,8 +41,9 @@ const observed = row('observation', {
     row('pin request', { id: requestId, seenMs: time }),
     custodyLimits.requestsMax + 1,
   ),
-  /** The key of the pin (for a group, of its parent pin) and the pin's label, as they were first seen. */
+  /** The key of the pin, as it was first seen. For a group, this is the key of the pin that it belongs to. */
   pin: maybe(key),
+  /** The pin's label, as it was first seen. */
   label: maybe(text('name', limits.pinLabelCharactersMax)),
   /** The highest rank of any manifest that was complete here. */
   rank,
@@ -83,7 +84,7 @@ export const snapshot = row('snapshot', { key, subject: cid, sinceMs: time, know
 const release = row('release', {
   atMs: time,
   notBeforeMs: time,
-  /** The release covers manifests of a lower rank than this, except `root`. */
+  /** The release covers every manifest with a lower rank than this, except the one whose CID is `root`. */
   rank,
   root: maybe(cid),
   /** If present, the release instead covers everything that was held for these pin requests. */

@@ -69,7 +69,10 @@ export class CustodyHistory {
     await records.put(record.key, durations.encode({ ms: wholeMs(keepMs) }), { ...options, context: record.context })
   }
 
-  /** After a purge: releases the manifests of a set that are older than those in `current`, and its ended groups. */
+  /**
+   * Call after a purge. For each group in `current`, releases its earlier manifests. Also releases the set's groups
+   * that have no pin requests left.
+   */
   async releaseEarlier(set: string, current: ReadonlyMap<string, GroupPin>, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
     const all = new Map([...(await this.#deps.groups.list(set, options)), ...current])

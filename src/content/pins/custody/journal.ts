@@ -1,6 +1,7 @@
-// A holder's journal of past folder states. Each group's record names a state, its *subject*, and a *span* says from
-// when until when it did so, by this machine's clock. Spans are reported as `Snapshot`s, which are unrelated to those
-// that users take. The journal also records *absences*, when this machine was out of touch and may have missed states.
+// A holder's journal of past folder states. Each group's record names a state, its *subject*. A *span* is the period,
+// by this machine's clock, during which a group had one subject. Spans are reported as `Snapshot`s, which are unrelated
+// to those that users take. The journal also records *absences*, when this machine was out of touch and may have missed
+// states.
 import type { Table, TableOperation } from '../../../core/ports.ts'
 import { prefixOfSet } from '../pin.ts'
 import type { Snapshot } from '../retention.ts'

@@ -7,7 +7,10 @@ const hourMs = 60 * minuteMs
 const dayMs = 24 * hourMs
 
 export const custodyLimits = {
-  /** Pin requests that a holder remembers by ID for one record. Of any further ones, it keeps only the latest time. */
+  /**
+   * The most pin requests that a holder remembers by ID for one record. Further requests share one entry, which has the
+   * time when any of them was last seen.
+   */
   requestsMax: 32,
   /** The most folder states, and the most manifests, in one answer to an admin. */
   answeredMax: 2_048,
@@ -26,12 +29,16 @@ export const custodyLimits = {
 export const custodyTimes = {
   /** The minimum duration of custody for a folder whose retention period no admin has stated. */
   folderMs: times.folderKeepMs,
-  /** Removals of the same block within this interval share one root in custody, which is kept this much longer. */
+  /**
+   * Removals of the same block within this interval share one root in custody. Custody is extended by this interval, so
+   * that the last of those removals gets the full retention period too.
+   */
   bucketMs: hourMs,
   /** How far the clocks of an admin and a holder may differ. */
   skewMs: hourMs,
-  /** How often a holder notes that it is in touch with the cluster, and the silence that counts as an absence. */
+  /** How often a holder records that it is in touch with the cluster. */
   presenceMs: 2 * minuteMs,
+  /** A holder that is out of touch for longer than this records an absence. */
   absenceMs: 5 * minuteMs,
   /** How often all roots in custody are checked for expiry and for an admin's release, in case an event was missed. */
   sweepMs: hourMs,

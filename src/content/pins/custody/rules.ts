@@ -55,8 +55,9 @@ export function isSafeMove(rights: Pick<Rights, 'roleOf'>, copies: number, prove
 }
 
 /**
- * True if a release covers a root in custody or a state in the journal. A release of pin requests does not apply if
- * some request was first seen more than `skewMs` after it; nor does a release by rank if the record was.
+ * True if a release covers a root in custody or a state in the journal. A release that lists pin requests does not
+ * apply if some request was first seen more than `skewMs` after the release. A release by rank does not apply if the
+ * record was first seen that late.
  */
 export function isReleased(
   release: Release,
@@ -78,8 +79,8 @@ export function folderPeriodMs({ statedMs, longestMs }: Period): number {
 }
 
 /**
- * True if an interval includes a multiple of the journal's resolution for its age, so that its state is kept. This
- * depends on no other interval, so later writes cannot push a state out of the journal.
+ * True if the journal keeps a span: it must contain a time that is a multiple of the step for its age (see
+ * `resolutions`). The result depends on no other span, so later writes cannot push a state out of the journal.
  */
 export function spansBoundary(sinceMs: number, untilMs: number, nowMs: number): boolean {
   const { stepMs } = custodyTimes.resolutions.find(({ ageMs }) => nowMs - untilMs < ageMs)!

@@ -34,12 +34,12 @@ export async function lossesOf(
     const suspects = [...(contents?.missing ?? []), ...(down.includes(state) ? (contents?.live ?? []) : [])]
     for (const cid of await absent(suspects.map(({ cid }) => cid))) gone.set(cid)
   }
-  // In a private folder, `gone` has encrypted CIDs and the caller has plaintext ones. One block can have several
-  // encrypted forms, so ask the members about each block.
+  // In a private folder, `gone` has sealed CIDs and the caller has plaintext ones. One block can have several sealed
+  // CIDs, so `gone` cannot answer the lookup. Ask the members about each block instead.
   if (groups.isSealed && (gone.size > 0 || !areManifestsKnown)) return { away, absent }
   if (areManifestsKnown)
     return gone.size === 0 ? undefined : { away, absent: async (blocks) => blocks.filter((cid) => gone.has(cid)) }
-  // A manifest was lost with its group: any block that no healthy group lists may have been in it.
+  // Some manifest could not be read, so its blocks are unknown. Ask about every block that no healthy group lists.
   const held = new BlockIndex(random)
   for (const state of healthy) for (const { cid } of (await contentsOf(state))?.live ?? []) held.set(cid)
   return { away, absent: (blocks) => absent(blocks.filter((cid) => !held.has(cid))) }

@@ -133,13 +133,14 @@ class Coverage {
     const absent = this.#absent
     this.#absent = []
     if (absent.length === 0) return
-    // A reference to a file that has changed is noticed only when it is read.
+    // Read each block that seems to be here. It may be a reference to a file that has changed, which only a read
+    // detects.
     for (const { cid } of absent) if (readable.has(cid)) await readable.get(cid, this.#how).catch(() => {})
     const nowhere = await this.#obtain(absent.map(({ cid }) => cid))
     let lost: Entry[] = []
     for (const { cid, kind } of absent) {
       if (readable.has(cid)) {
-        // The walk has not followed the links of a node that was fetched just now.
+        // The walk has not followed the links of a node that was fetched just now, so the state needs another walk.
         this.#hasUnchecked ||= kind === 'index'
         await this.#add(cid, kind)
       } else if (this.#missing.has(cid)) continue
@@ -152,7 +153,10 @@ class Coverage {
       lost = lost.slice((await this.#set.append('missing', lost, { ...this.#how, kind: 'index' })).count)
   }
 
-  /** Fetches the blocks that some member has. Returns those that no online member has, provided that all answered. */
+  /**
+   * Fetches the blocks that some member has, and returns the ones that no online member has. The result is empty if an
+   * online member did not answer, because it may have them.
+   */
   async #obtain(blocks: CID[]): Promise<ReadonlySet<CID>> {
     const { groups, readable } = this.#set.deps
     const { sources, signal, fetch } = this.#how

@@ -272,8 +272,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const isNewest = top?.names.equals(this.#folder.state.state.top?.names)
     if (top && isNewest && !this.mayHaveShrunk) this.#recent.note(top.names, [...provers.values()])
     const weakIndex = weak.filter(({ pin }) => pin?.group.kind !== 'data')
-    // Wait until the index groups (blocks with links) are proven, except those that no machine has. Also wait while the
-    // root is in no group, which means that the index groups are being rebuilt.
+    // Staged manifests stay until the index groups (blocks with links) are proven, except for groups that no machine
+    // has. They also stay while the root is in no group, which means that the index groups are being rebuilt.
     const isReady = weakIndex.every((one) => one.report && isDown(one)) && this.groupOf(covered) !== undefined
     const missing = new Set(this.ungrouped().map(keyOfBlock))
     // Confirm the proofs again, because a record may list machines that have gone offline since.

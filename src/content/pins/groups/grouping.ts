@@ -33,20 +33,24 @@ export class Grouping extends WakeableWorker {
   readonly #upkeep: Upkeep
   /** The value of `state.authored` when the state was last covered. */
   #authored = 0
-  /** Monotonic times since when the state has not been covered, and since when no other machine has appended. */
+  /**
+   * Set while the state is not covered. `sinceMs` is the monotonic time when that began. The wait before this machine
+   * adopts the blocks starts at `quietMs`, which is reset whenever a group changes.
+   */
   #uncovered: { sinceMs: number; quietMs: number; isUrgent?: boolean } | undefined
   #appendedAtMs = Number.NEGATIVE_INFINITY
   #refreshedAtMs = Number.NEGATIVE_INFINITY
   /**
-   * The store has lost a block. The manifests are read again, and the state too unless this machine repairs it as a
-   * holder.
+   * True if the store has lost a block. The next step then rereads the manifests. It also checks the whole state again,
+   * unless this machine stores all of the folder and so repairs the loss as a holder.
    */
   #isDamaged = false
   /** A state that this machine groups in place of its author. */
   #standsInFor: CID | undefined
   #isAdapted = false
   /**
-   * True while the first grouping of a folder that is held as ungrouped pins waits for absent holders or for upgrades.
+   * True while a folder that is still held as ungrouped pins cannot get its first groups, because a holder is offline
+   * or a member needs an upgrade.
    */
   #isDeferred: boolean
   /** True once this process has covered a state. Until then, writes of the previous process may be ungrouped. */
@@ -143,7 +147,8 @@ export class Grouping extends WakeableWorker {
       return (await this.#cover({ isAuthor: false, isRecovering: false }, signal)) ?? groupTimes.maintainMs
     await this.#dropDestroyed(signal)
     const isRecovering = await this.#upkeep.recover(signal)
-    // Read between changes of the folder, because a write's root is stored before its state is.
+    // List the written roots while no change of the folder is in progress. A write stores its root before its state, so
+    // the list could otherwise have a root that the state does not include yet.
     const written = state.roots.written().size > 0 ? await state.between(async () => state.roots.written()) : new Map()
     const coverMs = await this.#cover({ isAuthor: written.size > 0 && !this.#hasCovered, isRecovering }, signal)
     this.#hasCovered ||= coverMs === undefined
@@ -209,7 +214,8 @@ export class Grouping extends WakeableWorker {
           : isOwn || isAuthor || isAlone || cid === this.#standsInFor
             ? 'author'
             : 'check'
-    // Once an ungrouped change is urgent, a later commit must not postpone it.
+    // Appending is urgent for a change that is not a commit, and in a private folder. It stays urgent until the state
+    // is covered, so that a later commit cannot postpone it.
     this.#uncovered.isUrgent ||= !this.#folder.state.isCommitted || this.#set.isSealed
     const { isUrgent } = this.#uncovered
     const pauseMs = this.#appendedAtMs + (isUrgent ? groupTimes.appendEveryMs : groupTimes.appendStagedMs) - nowMs
@@ -227,7 +233,8 @@ export class Grouping extends WakeableWorker {
       return undefined
     }
     if (isDelayed) {
-      // The wait for the author to append starts at the checkpoint, which wakes this worker.
+      // The author will not append before the next checkpoint, so do not start the wait for adoption yet. The
+      // checkpoint wakes this worker.
       this.#uncovered = undefined
       return groupTimes.maintainMs
     }
@@ -299,8 +306,8 @@ export class Grouping extends WakeableWorker {
   }
 
   /**
-   * Declares blocks missing that an edit of a file in a lean folder has overwritten before any holder fetched them. The
-   * holders would otherwise wait for them forever.
+   * In a lean folder, an edit of a file can overwrite blocks before any holder has fetched them. This declares such
+   * blocks missing, because the holders would otherwise wait for them forever.
    */
   async #dropDestroyed(signal: AbortSignal): Promise<void> {
     const { local, readable } = this.#deps

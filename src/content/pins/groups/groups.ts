@@ -32,7 +32,7 @@ export type GroupsContext = Context & { groups: Groups }
 
 interface GroupsDeps extends Context {
   coordinator: Coordinator
-  /** Has this peer compare its copies of these groups with their records now. */
+  /** Makes this peer compare its copies of these groups with their records now. */
   release: (keys: string[]) => void
   sealing?: Sealing
 }
@@ -118,7 +118,7 @@ export class Groups {
     return after
   }
 
-  /** Adds what this peer knows of a group to its record. `change` is applied to the result. */
+  /** Merges `ours` into a group's record, keeping the recorded holders, then applies `change` and writes the result. */
   async publish(
     key: string,
     ours: GroupPin,
@@ -149,8 +149,8 @@ export class Groups {
   }
 
   /**
-   * Returns the deletions that enough proven copies justify now. Each member with such a copy is asked once, to check
-   * that it is online and undamaged.
+   * Each case is a planned deletion that needs some number of proven copies. Returns the cases that have them now. A
+   * copy counts only if its member answers and reports no damage; each member is asked once.
    */
   async justified<T extends Justification>(cases: readonly T[], { signal }: Abortable = {}): Promise<T[]> {
     const { presence, peers, clock } = this.#deps

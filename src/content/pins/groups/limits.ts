@@ -4,7 +4,7 @@ const MiB = 1024 * 1024
 const hourMs = 3_600_000
 
 export const groupLimits = {
-  /** The maximum size of one group. It bounds what a failed audit rereads, and the memory for one manifest. */
+  /** The most blocks and bytes in one group. They bound what a failed audit rereads, and the memory for a manifest. */
   blocksMax: 16_384,
   bytesMax: 1024 * MiB,
   /** The lowest value of a group's size limit, so that the largest block fits. */
@@ -23,17 +23,20 @@ export const groupLimits = {
    */
   indexCopies: 8,
   /**
-   * Up to this many members, ungrouped pins are placed as groups are if capacities differ. That placement costs a hash
-   * per member, and helps less in a larger cluster.
+   * In a cluster of at most this many members with unequal capacities, ungrouped pins are placed in the same way as
+   * groups. That placement costs a hash per member, and helps less in a larger cluster.
    */
   balancedMembersMax: 32,
   /** Blocks in one question about which of them a member has. */
   blocksProbed: 4_096,
   /** Ungrouped blocks that are looked for and fetched together. */
   blocksAdopted: 256,
-  /** The largest append whose pushed plaintext a receiver encrypts itself. It exceeds the size of a checkpoint. */
+  /**
+   * A machine that already has the plaintext of appended blocks encrypts them itself if the append is at most this
+   * large. The limit exceeds the size of a checkpoint.
+   */
   resealedBytesMax: 16 * 2 ** 20,
-  /** Groups of one pin: a petabyte. */
+  /** The most groups in one pin, which is enough for a petabyte. */
   groupsMax: 1_048_576,
   /** Sealed CIDs that are indexed for one plaintext block. Honest writers make at most one for each key. */
   namesMax: 64,
@@ -48,18 +51,18 @@ export const groupLimits = {
   /** Newly grouped blocks of a lean folder that are checked after each edit, which may have destroyed them. */
   recentMax: 1_024,
   /**
-   * Half-empty groups of one kind that a machine may have in a folder. From then on it reuses one even if not all
-   * members have confirmed its record.
+   * Once a machine has this many half-empty groups of one kind in a folder, it appends to one of them instead of
+   * starting another, even if not all members have confirmed that group's record.
    */
   openGroupsMax: 32,
-  /** Index groups trigger a compaction when they exceed twice their size after the last one by this much. */
+  /** A compaction is due when the index groups exceed twice their size after the last compaction, plus this much. */
   indexGarbageBytes: 8 * MiB,
 } as const
 
 export const groupTimes = {
   /** Groups of an add that was interrupted expire after this time. A running add renews them. */
   stagedMs: 24 * hourMs,
-  /** How often coordinators are asked while a local copy waits for proofs, at first and at most. */
+  /** The first and longest delay before a coordinator is asked again whether the holders have proven a group. */
   releaseFirstMs: 1_000,
   releaseMostMs: 60_000,
   /** How often groups are compared with their pin or folder, in case a change was missed. */
@@ -75,7 +78,7 @@ export const groupTimes = {
   probeMs: 10_000,
   /** A member of unknown software version that is online and does not answer is asked again for this long. */
   handshakeMs: 3_000,
-  /** The machines that confirmed a commit count for this long while its groups are being proven. */
+  /** For this long, the machines that confirmed a commit count as having copies while its groups are being proven. */
   recentCopiesMs: 10_000,
   /** How long a member may take to report its free space. A slower member is assumed to have room. */
   roomMs: 1_000,

@@ -1,5 +1,5 @@
-// Which group of a folder lists which block, in memory. For a private folder the blocks are those of the plaintext, so
-// it does not matter under which key a block was sealed. live-set.ts keeps this index in step with the manifests.
+// Which group of a folder lists which block, in memory. For a private folder it uses plaintext CIDs, so it does not
+// matter under which key a block was sealed. live-set.ts keeps this index in step with the manifests.
 
 import type { CID } from 'multiformats/cid'
 import type { Random } from '../../../base/random.ts'
@@ -21,7 +21,7 @@ interface LiveIndexDeps {
 export class LiveIndex {
   readonly missing = new Map<string, readonly Entry[]>()
   readonly #deps: LiveIndexDeps
-  /** From a live block to the number of the first group, by key, that lists it. */
+  /** Maps a live block to its group's position in `#keys`. If several groups list it, the lowest key wins. */
   #blocks: BlockIndex | undefined
   #keys: string[] = ['']
   /** By the ID of a folder key that has not arrived yet, one entry that needs it. */

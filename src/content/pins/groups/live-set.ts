@@ -43,7 +43,7 @@ export interface Append extends Abortable {
   kind: Kind
   /** Identifies the folder's state; see manifest.ts. */
   basis: Uint8Array
-  /** The state, if this append completes its grouping. */
+  /** The root of the folder's state, if all its blocks are in groups after this append. */
   subject?: CID | undefined
   /** Chooses the placement if a new group is needed. `holding`: members that have some of the folder already. */
   placement: (holding: ReadonlySet<PeerId>) => Promise<Placement>
@@ -335,7 +335,8 @@ export class LiveSet implements StoredSet {
     const difference = await this.#compareWithLocal(key, read, signal)
     if (!difference) return false
     await this.#sealKnown(difference.added.live, { signal })
-    // If another machine has appended to this machine's group, it is using a copy of this home directory.
+    // If another machine has appended to this machine's group, it is using a copy of this home directory. This machine
+    // then stops appending to the group.
     const isMine = known?.isMine === true && pin.group.revision === known.pin.group.revision
     await this.#apply(key, difference, false, () => local.set(key, pin, { isMine }))
     return true
@@ -350,11 +351,14 @@ export class LiveSet implements StoredSet {
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
     const lacking = added.filter(({ cid }) => !readable.has(cid))
     const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
-    // Without the current key, holders fetch the ciphertext as usual.
+    // Ignore a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
     if (known?.length) await sealing.seal(known, options).catch(() => options.signal?.throwIfAborted())
   }
 
-  /** Compares with the manifest that is kept here, or with none if that one is damaged. */
+  /**
+   * Calls `compare` with the root of the group's local manifest, or with undefined if there is none. A damaged manifest
+   * counts as none, and also clears the index and the covered state.
+   */
   async #compareWithLocal<T>(
     key: string,
     compare: (from: CID | undefined) => Promise<T>,
@@ -428,7 +432,8 @@ export class LiveSet implements StoredSet {
       .catch(() => undefined)
     if (contents) return this.#index.add(key, contents)
     await this.setCovered(undefined)
-    // A pending group (see local-groups.ts) still keeps blocks that may exist nowhere else.
+    // Do not drop a pending group (see local-groups.ts), because it keeps blocks that may exist nowhere else. Only stop
+    // appending to it.
     if (isPending) return await local.set(key, pin, { isMine: false })
     await local.drop(key, { kind: 'damaged' })
     this.#stale.add(key)

@@ -174,7 +174,8 @@ export class LocalGroups extends WakeableWorker {
       const local = asked.get(key)!
       if (pin && !isWanted(pin)) this.#unwanted.add(key)
       else this.#unwanted.delete(key)
-      // The process may have ended, or the network failed, between writing the group and publishing it.
+      // No coordinator reports on this revision, so publish it again. The process may have ended, or the network
+      // failed, between writing the group and publishing it.
       if (!report) await groups.publish(key, local.pin, options)
       else if (pin?.pinRequests.length === 0) await this.#release(key, local, { kind: 'ended' })
       else if (pin && proofs.has(key) && (await this.#hasNoOnlyCopy(pin, options)))
@@ -187,7 +188,10 @@ export class LocalGroups extends WakeableWorker {
     return states.filter(({ key }) => this.#pending.has(key))
   }
 
-  /** False if this machine has a block that was declared missing while it was away: no holder's proof covers that. */
+  /**
+   * False if this machine has a block that the manifest lists as missing, or the manifest is unavailable. Holders do
+   * not prove missing blocks, so the local copy of such a block may be the only one.
+   */
   async #hasNoOnlyCopy(pin: GroupPin, options: Abortable): Promise<boolean> {
     const { groups, readable } = this.#deps
     if (pin.group.missing === 0) return true

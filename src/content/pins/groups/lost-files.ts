@@ -23,7 +23,7 @@ export interface Found {
 
 /**
  * A slow search is cached so that searching takes about this fraction of the time, however often the status is asked
- * for. A search counts as lasting at most `adoptMs`.
+ * for. In that calculation, a search's duration is capped at `adoptMs`.
  */
 const timeShare = 1 / 20
 

@@ -38,7 +38,8 @@ export async function declareMissing(
   signal?.throwIfAborted()
   const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
   if (!isKnown && (suspects || !(await isManifestLost(set, pin, { signal })))) return
-  // Holders release whatever the new manifest omits, and may have a revision that this machine has never seen.
+  // Without the newest manifest, start from the largest revision that is here or on a holder. Holders release whatever
+  // the new manifest omits, and may have a revision that this machine has never seen.
   const others = isKnown ? undefined : await groups.heldContents(key, pin, { signal })
   const [held] = (others?.held ?? [])
     .filter(({ live }) => live.length > (contents?.live.length ?? 0))
@@ -57,7 +58,10 @@ export async function declareMissing(
   await set.rewrite(key, { live: kept, retired, missing: [...missing, ...gone], basis }, { of, signal })
 }
 
-/** A manifest counts as lost only once the state is covered, so that the blocks still needed are in other groups. */
+/**
+ * True if the online members lack part of the manifest, and none of the group's writers is offline. Always false while
+ * no state is covered, because only coverage shows that the blocks still needed are in other groups.
+ */
 async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): Promise<boolean> {
   const { groups } = set.deps
   const writers = [...pin.pinRequests.map(({ by }) => by), ...(pin.label ? [pin.label.by] : [])]
@@ -76,10 +80,11 @@ async function currentContents(set: LiveSet, key: string, { signal }: Abortable)
 
 export interface Compaction extends Abortable {
   /**
-   * True if the state includes the state of a group's last append. A group for which this is false is not compacted.
+   * True if the folder's state has every change of `basis`, the state for which the group was last appended to.
+   * Otherwise the group is not compacted.
    */
   includes: (basis: Uint8Array, pin: GroupPin) => boolean
-  /** Every group has its copies, so a block that several groups list can stay in the first alone. */
+  /** True if every group has its copies. A block that several groups list is then retired from all but the first. */
   mayDeduplicate: boolean
 }
 
@@ -102,7 +107,7 @@ export async function retireUnused(
   await walkBlocks(set.deps, root, visit, { signal })
   if (isBlind || !set.groupOf(root)) return undefined
   const plans: (() => Promise<void>)[] = []
-  // Decided for all groups before the first rewrite, which invalidates the index.
+  // Plan all rewrites before running any, because planning needs the index and a rewrite invalidates it.
   for (const [key, pin] of [...set.records]) {
     const contents = await currentContents(set, key, { signal })
     if (!contents || !includes(openBasis(set.deps, contents.basis), pin)) continue
@@ -125,15 +130,16 @@ export async function retireUnused(
 
 /** True if each group's current revision has a proven holder, or no member can hold it. Pure. */
 export function isSettled(states: readonly GroupState[]): boolean {
-  // Waiting for room would never end: releasing the retired blocks is what makes room.
+  // A group that all its holders refuse as full counts as settled. Waiting for room would never end, because releasing
+  // the retired blocks is what makes room.
   const isRefused = ({ report }: GroupState): boolean =>
     report !== undefined && report.holders.length > 0 && report.holders.every(({ state }) => state === 'full')
   return states.every((state) => holdersOf(state).length > 0 || state.report?.possible === 0 || isRefused(state))
 }
 
 /**
- * The second step of compaction. Since the first, the caller must have merged every writer's changes and covered the
- * resulting state.
+ * The second step of compaction: removes the retired blocks from the manifests. Since the first step, the caller must
+ * have merged every writer's changes and covered the resulting state.
  */
 export async function releaseRetired(set: LiveSet, keys: Iterable<string>, { signal }: Abortable): Promise<void> {
   for (const key of keys) {
@@ -162,7 +168,7 @@ export async function keepUnproven(set: LiveSet, written: Iterable<CID>, options
     if (key !== undefined && weak.has(key) && store.has(cid)) reliedOn.add(key)
   }
   if (weak.size > 0) for (const root of written) await walkBlocks(set.deps, root, visit, options)
-  // No holder's proof covers a block that is listed as missing.
+  // Also mark a group that lists as missing a block that is stored here, because no holder's proof covers that block.
   for (const [key, entries] of set.missing)
     if (entries.some(({ cid }) => !set.groupOf(cid) && store.has(cid))) reliedOn.add(key)
   for (const key of reliedOn) await local.markPending(key)

@@ -255,7 +255,8 @@ export class PinSets extends WakeableWorker {
     const pin = pinOf(record)
     if (record.stale || (!pin && record.acks < record.wanted)) return
     if (!pin && record.siblings.length > 0) {
-      // The group was restored from a holder after its pin had ended, unless a new add of it is still on its way.
+      // If the pin's record was deleted, a holder has restored this group after the pin ended, so end the set. First
+      // wait until the requesting machines have delivered their writes, which may include a new add of the pin.
       const isDeleted = record.siblings.every(({ value }) => !value)
       if (isDeleted && group.pinRequests.every(({ by }) => presence.isCaughtUp(by))) await end()
       return
@@ -284,9 +285,9 @@ export class PinSets extends WakeableWorker {
     const pin = pinOf(await records.get(key, { signal }))
     if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
-    // The ungrouped copies keep counting only if the record lists them as proven.
+    // Wait until the record lists its proven holders, because only their copies count during the conversion.
     if (pin.holders.length > 0 && !pin.proven) return this.sweepSoon()
-    // A holder that is away could not prove the groups, and another member would fetch them in its place.
+    // Wait for an offline holder. It could not prove the groups, so another member would fetch them in its place.
     if (pin.holders.some((peer) => groups.isAwaited(peer))) return
     // Leave the conversion to an online holder if this machine only added the pin.
     if (!holdings.get(key)?.isHeld && pin.proven?.some((peer) => !groups.isAway(peer))) return
@@ -294,8 +295,8 @@ export class PinSets extends WakeableWorker {
   }
 
   /**
-   * If all holders of a group are lost, so is its manifest. The machine that added the pin then builds a new set from
-   * its own copy.
+   * Builds a new set from this machine's own copy of a pin, if a group has lost its record, its pin requests or its
+   * manifest. The manifest is lost when all holders of the group are.
    */
   async #rebuild(key: string, signal: AbortSignal): Promise<void> {
     const { records, holdings, groups, membership } = this.#deps
@@ -305,10 +306,11 @@ export class PinSets extends WakeableWorker {
     if (states.every((state) => !isStuck(state) && state.pin?.pinRequests.length)) return
     const pin = pinOf(await records.get(key, { signal }))
     if (pin) await holdings.notePlacement(key, pin)
-    // A group that nobody reports on may only be out of reach.
+    // A group without a record or pin request counts as lost only if all members are online. Otherwise its record may
+    // just be out of reach.
     const isAnyAway = membership.members().some(({ peer }) => groups.isAway(peer))
     let isBroken = !isAnyAway && states.some((state) => !state.pin?.pinRequests.length)
-    // New groups do not help with a lost block: holders ask this machine for it anyway.
+    // A stuck group needs a new set only if its manifest is lost. For other blocks, holders ask this machine anyway.
     for (const state of states.filter(isStuck)) isBroken ||= await groups.isManifestLost(state.pin!, { signal })
     if (pin?.set?.id === own.set.id && isWanted(pin) && isBroken)
       await this.#replace(key, pin, states.flatMap(holdersOf), signal)
@@ -316,7 +318,7 @@ export class PinSets extends WakeableWorker {
 
   async #replace(key: string, pin: Pin, holders: readonly PeerId[], signal: AbortSignal): Promise<void> {
     const { groups, holdings, self } = this.#deps
-    // Building publishes groups as it goes, so each failed attempt would leave records behind.
+    // Check for all blocks first. Building publishes groups as it goes, so a failed attempt would leave records behind.
     if (!(await hasAllBlocks(this.#deps, CID.parse(pin.cid), { signal }))) return
     const how = {
       sizeBytes: pin.sizeBytes,
@@ -332,7 +334,10 @@ export class PinSets extends WakeableWorker {
     await this.align(now, set, { signal })
   }
 
-  /** Holders of groups announce the pin's root, as holders of ungrouped pins do. */
+  /**
+   * Announces the roots of the pins whose groups are held here, as holders of ungrouped pins do, and withdraws the
+   * roots that are no longer held. `isAgain` repeats the earlier announcements too.
+   */
   async #provide(isAgain: boolean): Promise<void> {
     const { holdings, provide } = this.#deps
     const before = this.#provided

@@ -21,8 +21,8 @@ export class RecentCopies {
   }
 
   /**
-   * `root` is the root of the state's map, which the daily expiry of versions seldom changes. An existing entry with
-   * more copies is kept.
+   * Records which machines have each part of a state. `root` is the root of the state's map, which the daily expiry of
+   * versions seldom changes. An existing entry with more copies is kept.
    */
   note(root: CID, parts: Parts): void {
     if (spreadOf(this.of(root) ?? []) > spreadOf(parts)) return

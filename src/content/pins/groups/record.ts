@@ -21,7 +21,7 @@ const placement = row('placement', {
   first: members,
   /** Members that had no room for all the content when the group was written. */
   crowded: members,
-  /** Machines that keep the content anyway. They hold it outside their capacity. */
+  /** Machines that keep the content anyway. Their copies do not count against their capacity. */
   preferred: members,
   /** Machines that must not hold it: they have a lean or partial directory. */
   excluded: members,
@@ -42,7 +42,10 @@ const groupFields = {
   kind: word<Kind>('kind of group', ['data', 'index']),
   /** Number of appends. Only the machine that created the group appends to it. */
   revision: count('revision'),
-  /** Rewrites since the last append, by any machine. An append wins over them, because it may hold new data. */
+  /**
+   * The number of rewrites since the last append, by any machine. In a merge, a concurrent append wins over any
+   * rewrite, because it may list new data.
+   */
   rewrites: count('number of rewrites'),
   /** Entries in all sections of the manifest. */
   blocks: count('number of blocks', groupLimits.blocksMax),

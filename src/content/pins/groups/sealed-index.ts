@@ -152,7 +152,8 @@ export class SealedIndex implements Disposable {
     // The writer may have gone offline before any member fetched this revision, so index the holders' revisions.
     if (!difference)
       for (const { live, retired } of (await groups.heldContents(key, pin)).held) await this.#add([...live, ...retired])
-    // If a key has not arrived yet, the root is not advanced, so the same difference is read again later.
+    // Mark the manifest as indexed only if all labels were decrypted. If a folder key has not arrived yet, the same
+    // entries are then read again later.
     if (difference && (await this.#add([...difference.added.live, ...difference.added.retired])))
       await store.pins.keep(name, CID.parse(pin.cid), { metadataOnly: true, isDeferred: true })
   }

@@ -150,7 +150,10 @@ export class SetBuilder {
     throw new PinsError('NOT_KEPT', why, { retryable: true })
   }
 
-  /** Ends the groups of a set that will not belong to a pin. What cannot be ended now expires. */
+  /**
+   * Ends the groups of a set that will not belong to a pin. Errors are ignored, because the groups' temporary pin
+   * requests expire anyway.
+   */
   async abandon(): Promise<void> {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(this.set)

@@ -47,7 +47,8 @@ export class Tails {
     const open = (): string[] => [...this.#set.records.keys()].filter((key) => this.#hasRoom(key, kind, sizeBytes, 0.5))
     if (open().length === 0) return undefined
     if (await this.#confirm(options)) return open()[0]
-    // Choose at random, so that a run which was rolled back is unlikely to have appended to the same group.
+    // Some member did not answer, so start a new group unless too many are open. In that case choose one at random, so
+    // that a run which was rolled back is unlikely to have appended to the same group.
     const keys = open()
     return keys.length < groupLimits.openGroupsMax
       ? undefined
@@ -84,7 +85,8 @@ export async function newGroup(
   { self, clock }: Pick<TailsDeps, 'self' | 'clock'>,
   { kind, placement }: { kind: Kind; placement: (holding: ReadonlySet<PeerId>) => Promise<Placement> },
 ): Promise<GroupPin> {
-  // The newest groups have no holders yet, so use their intended placement.
+  // Find the members that have some of the folder: the holders of its data groups. For an index group, or a group that
+  // has no holders yet, use the members that its placement asks first.
   const placed = ({ holders, group }: GroupPin): readonly PeerId[] =>
     holders.length > 0 && group.kind === 'data' ? holders : group.placement.first
   const holding = new Set([...records.values()].flatMap(placed))

@@ -17,14 +17,15 @@ import type { LiveSet } from './live-set.ts'
 import { declareMissing, isSettled, isStuck, releaseRetired, retireUnused } from './maintenance.ts'
 
 const compaction = row('compaction', {
-  /** Content has left the state since the last compaction. `isOwn`: a change on this machine removed it. */
+  /** True if content was removed from the state since the last compaction. */
   isDue: flag,
+  /** True if a change on this machine removed that content. */
   isOwn: flag,
-  /**
-   * From the last compaction: the size of the index groups after it, the state's number of blocks, and its wall time.
-   */
+  /** The size of the index groups after the last compaction. */
   indexBytes: count('size'),
+  /** The number of blocks in the state at the last compaction. */
   blocks: count('number of blocks'),
+  /** The wall time of the last compaction. It is 0 at first, and 1 if the folder is grouped but was never compacted. */
   atMs: count('time'),
 })
 type Compaction = TypeOf<typeof compaction>
@@ -39,12 +40,13 @@ export class Upkeep {
   readonly #set: LiveSet
   /** Monotonic times at which each kind of work is due. */
   readonly #dueMs = { recover: 0, probe: 0, inspect: 0, compact: 0, legacy: 0, locks: 0 }
-  /** By key, the manifest with retired blocks that was seen, and the monotonic time since when. */
+  /** For each group with retired blocks: its manifest, and the monotonic time when that manifest was first seen. */
   readonly #retired = new Map<string, { cid: string; sinceMs: number }>()
   /** By group key, the last manifest whose folder state (`group.subject`) is known to be merged into the local one. */
   readonly #joined = new Map<string, string>()
-  /** Consecutive compactions that skipped groups, and the earliest monotonic time of a retry for that reason. */
+  /** The number of consecutive compactions that skipped some group. */
   #skippedPasses = 0
+  /** The earliest monotonic time at which a compaction is repeated because it skipped groups. */
   #retryAtMs = 0
   #hasLegacy = false
   /** By key, the manifest that a holder has proven according to the last record received. */
@@ -52,7 +54,7 @@ export class Upkeep {
   /** The number of appends to all groups when this process last compacted. */
   #compactedAppends: number | undefined
   #legacyHolders: Promise<PeerId[]> | undefined
-  /** The time of the last purge that a compaction has followed. */
+  /** The time of the latest purge for which a compaction has run. */
   #compactedPurgeMs: number | undefined
   #attemptedPurgeMs: number | undefined
 
@@ -83,7 +85,8 @@ export class Upkeep {
     const last = this.#last()
     if (last.isOwn || (last.isDue && !isOwn && this.#skippedPasses === 0)) return
     if (!before) {
-      // Nothing is garbage after the first grouping.
+      // The first grouping leaves no garbage, so only record the size of the index groups. Later, without a state to
+      // compare with, assume that a change made here has removed content.
       if (last.atMs === 0) await this.#save({ ...last, indexBytes: this.#indexBytes(), atMs: 1 })
       else if (isOwn) await this.#save({ ...last, isDue: true, isOwn })
       return
@@ -139,7 +142,7 @@ export class Upkeep {
       this.#dueMs.inspect = nowMs + groupTimes.maintainMs
       await this.#inspect(isKeeper, signal)
     }
-    // Read together with the state, which must be at least as new as the purge.
+    // Read the purge time and the state with no `await` between them: the state must be at least as new as the purge.
     const purgeMs = this.#deps.hooks.purge.dueMs
     const { cid, state } = this.#folder.state
     if (!cid || !this.#set.covered?.equals(cid) || !this.#set.isCurrent) return groupTimes.maintainMs
@@ -184,7 +187,8 @@ export class Upkeep {
 
   async #inspect(isKeeper: boolean, signal: AbortSignal): Promise<void> {
     const { groups, local, hooks } = this.#deps
-    // The folder was removed and restored while this machine appended.
+    // Take groups out of the trash that stayed there because the folder was removed and restored while this machine
+    // appended.
     if ([...this.#set.records.values()].some(isTrash)) await hooks.restore({ signal })
     if (isKeeper) await this.#joinSubjects(signal)
     const isResponsible = (key: string): boolean => isKeeper || local.get(key)?.isMine === true
@@ -229,7 +233,10 @@ export class Upkeep {
     }
   }
 
-  /** True if the folder state behind a group's last append is overdue although its writer is online or has left. */
+  /**
+   * True if the folder state for a group's last append is no longer expected to arrive: the append is overdue, and its
+   * writer is online or has left. An offline writer may still bring the state.
+   */
   #isAbandoned({ label }: GroupPin): boolean {
     const awayMs = label ? this.#deps.presence.awayMs(label.by) : 0
     return this.#isOverdue(label) && (awayMs === 0 || awayMs === Number.POSITIVE_INFINITY)
@@ -338,7 +345,8 @@ export class Upkeep {
   async #hasMergedAllWriters(signal: AbortSignal): Promise<boolean> {
     const { presence } = this.#deps
     const { others, state } = this.#folder
-    // A machine that keeps no content of its own may be cut off together with some holders.
+    // Wait, for up to `folderAwayMs`, for an offline machine that does not store the whole folder. It may be cut off
+    // together with some holders, and still rely on retired blocks.
     const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
     if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
     if (!isSettled(await this.#set.states({ signal }))) return false

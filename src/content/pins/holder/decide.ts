@@ -15,18 +15,22 @@ import type { Replica } from './holdings.ts'
 export interface FetchState {
   /** The root being fetched; for a group, its manifest. */
   readonly cid: CID
-  /** From the last request: how many other copies exist, where to fetch from, and when the request came. */
+  /** The number of confirmed copies on other members, according to the last hold request. */
   readonly others: number
+  /** The members that the last hold request named as sources. */
   readonly from: readonly PeerId[]
+  /** When the last hold request arrived. */
   readonly askedAtMs: number | undefined
   /** A member whose audit this machine has failed. It probably has the missing block. */
   readonly auditor: PeerId | undefined
   readonly doneBytes: number
-  /** Why the last attempt failed, and whether that was for lack of space. */
+  /** Why the last attempt failed. */
   readonly why: string | undefined
+  /** True if the last attempt failed for lack of space. */
   readonly isFull: boolean
-  /** Attempts in a row that have waited for space, and that have failed. */
+  /** The number of consecutive attempts that have waited for space. */
   readonly waits: number
+  /** The number of consecutive failures, which sets the retry delay. Lack of space or an invalid pin counts as many. */
   readonly failures: number
   /** The replica is fetched on its own, because a batch that included it has failed. */
   readonly isAlone?: boolean
@@ -52,7 +56,7 @@ export function currentState({ cid, sizeBytes }: Replica, last: FetchState | und
 export type Space = Pick<HolderSpace, 'capacity' | 'usedBytes' | 'comingBytes'>
 
 export type Admission =
-  /** `releases`: the replica that was begun is released. */
+  /** With `releases`, the holder also releases the replica if it has begun to fetch one. */
   | { action: 'refuse'; why: string; releases?: boolean }
   /** `needsSpace`: the replica is new and counts against the capacity. */
   | { action: 'accept'; isPreferred: boolean; needsSpace: boolean }
@@ -67,7 +71,8 @@ export function admit(
   { self, space, refusal }: { self: PeerId; space: Space; refusal: string | undefined },
 ): Admission {
   if (!replica && isTrash(pin)) return { action: 'refuse', why: 'the content has been removed' }
-  // An excluded member is asked only to take over from the last holder, or because it was a holder before.
+  // An excluded member refuses, unless there is a confirmed copy to take over (as when the last holder leaves), or it
+  // has held the group before.
   if (others === 0 && pin.group?.placement.excluded.includes(self) && !replica?.wasHeld)
     return {
       action: 'refuse',
@@ -110,14 +115,17 @@ export interface Failure {
   hasPartial: boolean
 }
 
-/** `giveUp`: release the replica, so that its coordinator chooses another member. */
+/**
+ * Decides what follows a failed fetch. `giveUp` releases the replica, so that its coordinator chooses another member.
+ */
 export function afterFailure(
   { pin, wasHeld }: Replica,
   state: FetchState,
   { code, why, hasPartial }: Failure,
   nowMs: number,
 ): { action: 'giveUp' | 'retry'; state: Partial<FetchState> } {
-  // An earlier revision, or the surviving part of a damaged copy, may exist nowhere else.
+  // Give up for lack of space, unless this machine has an earlier revision or a partial copy. Giving up would release
+  // those blocks, which may exist nowhere else.
   if (code === 'NO_ROOM' && !(pin.group && wasHeld) && !hasPartial)
     return { action: 'giveUp', state: { why, isFull: true, retryAtMs: nowMs + pinTimes.holdRetryMostMs } }
   const isFull = code === 'STORE_FULL' || code === 'NO_ROOM'

@@ -39,7 +39,7 @@ export async function fetchBatch(
   await session.fetchAll(roots, { rereads: true, signal: controller.signal })
   controller.signal.throwIfAborted()
   const completing = replicas.filter((replica) => !isAborted(replica)).map((replica) => holdings.complete(replica))
-  // The lease must last until every root is durable.
+  // Wait for all completions before throwing the error of any, because the lease must last until every root is durable.
   await Promise.allSettled(completing)
   await Promise.all(completing)
   if (replicas.every(({ isHeld }) => isHeld)) reservation.keep()

@@ -87,7 +87,7 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
 async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: Attempt, lease: Lease): Promise<number> {
   const { replica, signal } = attempt
   if (room.verdict(replica.sizeBytes) === 'fits') return replica.sizeBytes
-  // The nodes must not count as held if the pin is refused.
+  // Fetch the nodes under a separate lease, so that they do not count as held if the pin is refused.
   using looking = store.lease(`look at ${replica.cid}`)
   await using session = fetcher.session(replica.cid, looking, { hints: attempt.sources(), background: true, signal })
   await using writer = store.writer(lease)
@@ -113,7 +113,8 @@ async function newBytesOf({ store, fetcher, measure, room }: Context, attempt: A
 export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void> {
   const [{ store, fetcher, holdings, room }, { replica, signal }] = [deps, attempt]
   const { cid: root, sizeBytes, pin } = replica
-  // A folder's copy must survive an edit of the user's file. A pin that was added by reference relies on that file.
+  // For a folder, blocks that are only in the user's files are copied into the store, because the replica must survive
+  // an edit of those files. A pin that was added by reference keeps relying on its file.
   const copiesReferences = !isOfPin(replica.key)
   const isHere = (cid: CID): boolean => store.has(cid) && !(copiesReferences && store.isReference?.(cid))
   using lease = store.lease(`hold ${replica.key}`, { isHeld: !replica.isPreferred })
