@@ -1,6 +1,6 @@
 // Advice about invites: where to get one, and how a machine or a hub gets back into its cluster.
 
-/** The command that readmits a machine. The invite must not grant more rights than that machine has. */
+/** The command that creates an invite to readmit a machine with this role. It must not grant a higher role. */
 export function inviteFor(role: string | undefined): string {
   return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
 }

@@ -1,5 +1,5 @@
-// Operations on the service that starts this peer automatically. None of them starts or stops a peer, so a running
-// peer keeps running and no second one appears.
+// Operations on the service that starts this peer automatically. None of them starts or stops a peer: installing the
+// service does not start a second peer, and removing it does not stop the running one.
 import { operation } from './operation.ts'
 import { either, flag, list, object, optional, record, type Schema, type TypeOf, text, word } from './schema.ts'
 

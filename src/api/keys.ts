@@ -1,4 +1,5 @@
-// Operations on access keys, with which other programs use the cluster over S3, WebDAV, Kubo's RPC and the Pinning Service API.
+// Operations on access keys, with which other programs use the cluster over S3, WebDAV, Kubo's RPC and the Pinning
+// Service API.
 import { operation, positional } from './operation.ts'
 import { flag, list, nullable, object, optional, type TypeOf, text } from './schema.ts'
 

@@ -1,5 +1,6 @@
-// The methods that only the library has, or has in another form. They are declared like the other operations, so their arguments are
-// checked and tested in the same way, but they have no route. Their types are in src/interfaces/library/types.ts.
+// The library methods that the HTTP API lacks, or offers with different argument or result types. They are declared
+// like the other operations, so their arguments are checked and tested in the same way, but they have no route. Their
+// types are in src/interfaces/library/types.ts.
 import { contentOperations, keeping } from './content.ts'
 import { dagOperations } from './dag.ts'
 import { type Gives, type Operation, operation, positional } from './operation.ts'

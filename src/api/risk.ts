@@ -1,4 +1,5 @@
-// The answer to "what would be lost if this machine died?". It is typed data; the CLI and the page turn it into sentences.
+// The answer to "what would be lost if this machine died?". It is typed data; the CLI and the page turn it into
+// sentences.
 import type { PeerId } from '../core/peer.ts'
 import { operation, positional } from './operation.ts'
 import { count, flag, list, object, optional, type TypeOf, text, word } from './schema.ts'

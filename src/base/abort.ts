@@ -1,5 +1,5 @@
-// Deadlines and cancellation. Every operation derives one short-lived signal and detaches it when it ends: long-lived
-// AbortSignals collect listeners (nodejs/node#52635), so nothing here is left on the caller's signal.
+// Deadlines and cancellation. Every operation derives a short-lived signal from its caller's, and removes its listener
+// from the caller's signal when it ends. Otherwise listeners would pile up on long-lived signals (nodejs/node#52635).
 import type { Clock } from './clock.ts'
 import { BaseError } from './errors.ts'
 

@@ -13,7 +13,7 @@ export class Activity implements Disposable {
   #idleFromMs: number
   #events = 0
 
-  /** It begins active, and is idle after `quietMs` without an event. */
+  /** A new activity is active, and becomes idle after `quietMs` without an event. */
   constructor(clock: Clock, quietMs: number) {
     this.#clock = clock
     this.#quietMs = quietMs

@@ -49,8 +49,9 @@ export function bytesOfText(text: string): Uint8Array {
 }
 
 /**
- * Frees a large array at once and leaves it empty, unless it is only part of its buffer. No other code may still use
- * the array. JavaScript's garbage collector would free it only after dozens more megabytes were allocated.
+ * Frees the memory of an array at once, which leaves the array empty. Does nothing if the array is small, or covers
+ * only part of its buffer. No other code may still use the array. JavaScript's garbage collector would free it only
+ * after dozens more megabytes were allocated.
  */
 export function free(bytes: Uint8Array): void {
   const { byteLength } = bytes

@@ -7,7 +7,10 @@ export interface Clock {
   nowMs(): number
   /** Milliseconds since an arbitrary start. Never goes back. */
   monotonicMs(): number
-  /** Calls `fire` once after `delayMs`; the returned function cancels. A pending timer does not keep the process alive. */
+  /**
+   * Calls `fire` once after `delayMs`; the returned function cancels the timer. A pending timer does not keep the
+   * process alive.
+   */
   timer(delayMs: number, fire: () => void): () => void
 }
 
@@ -15,15 +18,15 @@ export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   timer(delayMs, fire) {
-    // Node fires at once for delays above 2^31 ms (24 days, longer than any caller needs), and prints a warning for
-    // negative ones.
+    // Clamp the delay: Node fires at once for delays above 2^31 ms (24 days, longer than any caller needs), and prints
+    // a warning for negative ones.
     const timer = setTimeout(fire, Math.min(Math.max(delayMs, 0), 2 ** 31 - 1))
     timer.unref()
     return () => clearTimeout(timer)
   },
 }
 
-/** Keeps the process alive, which no timer of the clock does, until the returned function is called. */
+/** Keeps the process alive until the returned function is called. A pending `Clock.timer` does not keep it alive. */
 export function stayAwake(): () => void {
   const timer = setInterval(() => {}, 2 ** 30)
   return () => clearInterval(timer)

@@ -27,8 +27,8 @@ export function boundedCalls(): DiskCalls {
 /** Devices by mount point, and the length of the longest mount point. */
 let table: { devices: ReadonlyMap<string, string>; lengthMax: number } = { devices: new Map(), lengthMax: 0 }
 /**
- * The pending calls of each disk. `sinceMs`: when a call last returned, or when the first call began after the disk was
- * idle.
+ * The call limiter of each disk. `waiting`: the number of calls that are queued or running. `sinceMs`: when a call last
+ * returned, or when the first call began after the disk was idle.
  */
 const byDisk = new Map<string, { calls: DiskCalls; waiting: number; sinceMs: number }>()
 

@@ -3,7 +3,10 @@
 // would deadlock.
 import { silentMs } from './disk-calls.ts'
 
-/** A disk call that is pending this long may never return. It would block `process.exit`, so SIGKILL is used. */
+/**
+ * If a disk has not answered for this long, the process ends itself with SIGKILL. The pending call may never return,
+ * and `process.exit` would wait for it.
+ */
 const hangMs = 3_000
 
 let writes = 0

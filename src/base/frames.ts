@@ -70,7 +70,10 @@ export class ByteReader {
     throw new BaseError('FRAME_TOO_LARGE', 'the stream has a number that is too large')
   }
 
-  /** A varint length and that many bytes; undefined at a clean end. Throws FRAME_TOO_LARGE past `bytesMax`. */
+  /**
+   * Reads a varint length, and returns that many bytes. Returns undefined if the source ends before a frame begins.
+   * Throws FRAME_TOO_LARGE if the length exceeds `bytesMax`.
+   */
   async frame(bytesMax: number, options: Abortable = {}): Promise<Uint8Array | undefined> {
     if (await this.atEnd(options)) return undefined
     const length = await this.varint(options)

@@ -11,7 +11,10 @@ export interface Platform {
   readonly hasModes: boolean
   /** `fsync` fails on a descriptor that is open for reading only. */
   readonly syncNeedsWriteAccess: boolean
-  /** lmdb writes its meta page with O_DSYNC, which on macOS leaves it in the drive's cache. */
+  /**
+   * A database commit is durable only after an extra flush. lmdb writes its meta page with O_DSYNC, which on macOS
+   * leaves the page in the drive's cache.
+   */
   readonly commitNeedsFlush: boolean
   /**
    * Node's `fsync` empties the drive's whole cache, whereas the C library's only sends the file's data to the drive.
@@ -21,7 +24,7 @@ export interface Platform {
   readonly hasPlaceholders: boolean
   /** A directory listing shows every reparse point as a symbolic link, including OneDrive's files. */
   readonly listsReparsePointsAsLinks: boolean
-  /** A process of a lower priority gets almost no time while others are busy. It may raise its priority again. */
+  /** A process of a lower priority gets almost no CPU time while others are busy. It may raise its priority again. */
   readonly hasStrictPriorities: boolean
   /** A program that has a file open can prevent others from opening, renaming or deleting it. */
   readonly hasSharingViolations: boolean
@@ -86,7 +89,8 @@ export function platformOf(name: NodeJS.Platform): Platform {
 export const platform: Platform = platformOf(process.platform)
 
 /**
- * The full path of a program that comes with Windows. Given only a name, Windows searches the working directory first.
+ * The full path of a program that comes with Windows. Given only a name, Windows would search the working directory
+ * first, and could run another program of that name.
  */
 export function windowsProgram(name: string): string {
   return `${process.env.SystemRoot ?? 'C:\\Windows'}\\System32\\${name}.exe`

@@ -21,7 +21,7 @@ export function bytesField(number: number, ...pieces: Uint8Array[]): Uint8Array[
   return [varintBytes(number * 8 + 2), varintBytes(length), ...pieces]
 }
 
-/** The fields of a message in order; bytes are views. Throws PROTOBUF_INVALID. */
+/** The fields of a message, in order. Their `bytes` share memory with `message`. Throws PROTOBUF_INVALID. */
 export function* fields(message: Uint8Array): Generator<Field> {
   let at = 0
   const number = () => {

@@ -1,4 +1,5 @@
-// Randomness is a port, like time: production uses the system's generators, and tests and simulations use a seed.
+// The interface through which a peer gets random values. Production uses the system's generators, and tests and
+// simulations use a seed.
 import { getRandomValues } from 'node:crypto'
 
 export interface Random {

@@ -1,5 +1,5 @@
-// A Scope owns what was opened and closes it in reverse order, even when a step fails: the first failure is thrown after
-// every step has run. `close` may be called twice.
+// A Scope collects open resources and closes them in reverse order. If one fails to close, the rest are still closed,
+// and then the first error is thrown. `close` may be called twice.
 
 export type Closer = () => Promise<unknown> | unknown
 

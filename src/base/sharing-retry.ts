@@ -1,5 +1,5 @@
-// On Windows, virus scanners and indexers open new files for a moment, and renaming or deleting those files fails meanwhile. Such a
-// call is repeated for a short time. On other systems it runs once.
+// On Windows, virus scanners and indexers open new files for a moment, and renaming or deleting those files fails
+// meanwhile. Such a call is retried for a short time. On other systems it runs once.
 import { type Clock, sleep, systemClock } from './clock.ts'
 import { codeOf } from './errors.ts'
 import { platform } from './platform.ts'
@@ -35,7 +35,10 @@ export function sharingRetry(clock: Clock = systemClock): Retry {
   return (call) => (platform.hasSharingViolations ? retry(call) : call())
 }
 
-/** EPERM is reported when the target of a rename is open, or a deletion is pending. */
+/**
+ * Besides EBUSY, this accepts EPERM, which Windows reports when the target of a rename is open, or a deletion is
+ * pending.
+ */
 function mayBeSharingViolation(error: unknown): boolean {
   return [error, (error as Error | undefined)?.cause].some((each) => ['EBUSY', 'EPERM'].includes(codeOf(each) ?? ''))
 }

@@ -30,7 +30,10 @@ export class SleepWatch {
   readonly #isPolled: boolean
   #last: Reading
 
-  /** `isPolled`: `take` is called more often than every `leastMs`, so a longer pause also counts as sleep. */
+  /**
+   * Set `isPolled` if `take` is called at intervals shorter than `leastMs`. An interval of `leastMs` or more then also
+   * counts as sleep.
+   */
   constructor(clock: Clock, leastMs: number, { isPolled = false } = {}) {
     this.#clock = clock
     this.#leastMs = leastMs
@@ -38,7 +41,10 @@ export class SleepWatch {
     this.#last = { nowMs: clock.nowMs(), monotonicMs: clock.monotonicMs() }
   }
 
-  /** The gap since the last call, if the clock jumped (or with `isPolled`, the calls paused) by `leastMs` or more. */
+  /**
+   * Returns the gap since the last call if it indicates sleep: the wall clock has jumped by at least `leastMs` in
+   * either direction or, with `isPolled`, the last call was at least that long ago. Otherwise returns undefined.
+   */
   take(): Gap | undefined {
     const before = this.#last
     this.#last = { nowMs: this.#clock.nowMs(), monotonicMs: this.#clock.monotonicMs() }

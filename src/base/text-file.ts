@@ -1,5 +1,6 @@
-// Decodes small text files however an editor or shell saved them. One file can mix encodings: `>>` in Windows PowerShell
-// appends UTF-16 to whatever is there, and other shells append 8-bit text to that. Pure.
+// Decodes small text files however an editor or shell saved them. One file can mix encodings: `>>` in Windows
+// PowerShell appends UTF-16 to a file of any encoding, and other shells append 8-bit text even to UTF-16. Below, "wide"
+// means UTF-16 or UTF-32, and "narrow" means 8-bit text. Nothing here does I/O.
 
 /** UTF-16 or UTF-32. */
 interface WideEncoding {
@@ -7,7 +8,7 @@ interface WideEncoding {
   isLittleEndian: boolean
 }
 
-// UTF-32 comes first because its little-endian byte order mark starts with that of UTF-16.
+// UTF-32 comes first because its little-endian byte order mark starts with the two bytes of the UTF-16 mark.
 const wideEncodings: readonly WideEncoding[] = [
   { unitBytes: 4, isLittleEndian: true },
   { unitBytes: 4, isLittleEndian: false },
@@ -36,7 +37,8 @@ export function decodeLines(bytes: Uint8Array): TextLine[] {
   const buffer = Buffer.from(bytes)
   const marked = wideEncodings.find((encoding) => unitAt(buffer, 0, encoding) === byteOrderMark)
   const utf8 = marked || buffer.includes(0) ? bestTranscoding(buffer, marked ? [marked] : wideEncodings) : buffer
-  // Latin-1 maps bytes to characters one to one. DOS programs end a file with Ctrl-Z.
+  // Latin-1 keeps each byte as one character, so each line can be decoded separately after the split. Drop the Ctrl-Z
+  // with which DOS programs end a file.
   const raw = utf8.toString('latin1', 0, utf8.at(-1) === 0x1a ? utf8.length - 1 : undefined)
   if (raw.startsWith('{\\rtf')) throw unreadable('it is rich text (RTF)')
   return raw.split(/\r\n?|\n/).map((line, index) => decodeLine(line.replace(/^(\xef\xbb\xbf)+/, ''), index + 1))
@@ -53,7 +55,8 @@ function decodeLine(raw: string, number: number): TextLine {
   const bytes = Buffer.from(raw, 'latin1')
   const isGuessed = !isUtf8(bytes)
   const text = isGuessed ? new TextDecoder('windows-1252').decode(bytes) : bytes.toString()
-  // Four non-ASCII bytes in a row are rare in Western text, but usual in Cyrillic, Greek and East Asian encodings.
+  // Reject the guess of Windows-1252 if the line has four non-ASCII bytes in a row. That is rare in Western text, but
+  // usual in Cyrillic, Greek and East Asian encodings.
   if (isGuessed && (control.test(text) || /[\x80-\xff]{4}/.test(raw)))
     throw unreadable(`line ${number} is in an unknown encoding`)
   if (control.test(text)) throw unreadable(`line ${number} contains control characters`)
@@ -85,7 +88,7 @@ function transcode(bytes: Buffer, encoding: WideEncoding): Buffer | undefined {
   return Buffer.concat(parts)
 }
 
-/** The leading bytes that 8-bit text can contain. */
+/** The prefix that could be 8-bit text: all bytes before the first control byte other than a tab or a line end. */
 function printableRun(bytes: Buffer): Buffer {
   const end = bytes.findIndex((byte) => byte < 0x20 && byte !== 0x09 && !isLineEnd(byte))
   return end < 0 ? bytes : bytes.subarray(0, end)
@@ -95,10 +98,11 @@ function printableRun(bytes: Buffer): Buffer {
 function narrowLength(bytes: Buffer, encoding: WideEncoding): number {
   const run = printableRun(bytes)
   if (run.length === bytes.length) return isLineEnd(run.at(-1)) || run.length % 2 === 1 ? run.length : 0
-  // No shell appends big-endian text.
+  // No shell appends big-endian text, so assume that no 8-bit lines come before it.
   if (!encoding.isLittleEndian) return 0
   const end = run.subarray(0, -1).lastIndexOf(0x0a) + 1
-  // Wide characters contain the byte of a line feed too: every Gujarati letter, and some Chinese ones.
+  // The byte 0x0A (line feed) also occurs in every wide Gujarati letter, and in some Chinese characters. So reject a
+  // run in which every second byte is 0x0A, and below, a split that would leave the next wide line end misaligned.
   if (end === 0 || /^([^\r\n]\n){2,}$/.test(run.toString('latin1', 0, end))) return 0
   let next = end
   while (next < bytes.length && !isLineEnd(unitAt(bytes, next, encoding))) next++

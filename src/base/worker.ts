@@ -139,8 +139,8 @@ export class WorkerLoop {
         if (stop.aborted) return
         this.#errors++
         this.#lastError = sentenceOf(error)
-        // A first failure is usually transient, as when other peers are just joining. A lasting one, as on an offline
-        // laptop, is logged as a warning less and less often.
+        // Warn only at the 2nd, 32nd, 512th, … failure in a row. The first is usually transient, as when other peers
+        // are just joining, and a lasting failure, as on an offline laptop, should not fill the log.
         const level = Math.log2(++this.#failuresInARow) % 4 === 1 ? 'warn' : 'debug'
         this.#log[level](`${this.#worker.name}: ${this.#lastError}`)
         result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
@@ -162,7 +162,7 @@ export class WorkerLoop {
     } while (activity.isIdle !== wasIdle)
   }
 
-  /** Ends early when the worker is woken or stopped, or when `idle` resumes. */
+  /** Waits for `delayMs`. Returns early if the worker is woken or stopped, or if `idle` becomes active again. */
   async #pause(delayMs: number, idle?: Activity): Promise<void> {
     if (this.#woken || this.#stop.signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()

@@ -1,5 +1,5 @@
-// The command lists of `potluck --help` and `potluck folder --help`: grouped by task, everyday commands first, one line each.
-// A command's own help shows the longer summary from its declaration.
+// The command lists of `potluck --help` and `potluck folder --help`: grouped by task, everyday commands first, one line
+// each. A command's own help shows the longer summary from its declaration.
 
 import type { Command } from 'commander'
 
@@ -124,7 +124,7 @@ const folderGroups: Groups = {
   Help: { help: 'show the arguments, flags and examples of a command' },
 }
 
-/** Call it after all commands are registered. */
+/** Groups the commands in the help. Call it after all commands are registered. */
 export function groupCommands(program: Command): void {
   applyGroups(program, programGroups)
   applyGroups(program.commands.find((command) => command.name() === 'folder')!, folderGroups)
@@ -143,7 +143,7 @@ function applyGroups(parent: Command, groups: Groups): void {
   parent.configureHelp({
     visibleCommands: () => [...new Set([...listed, ...commands])],
     subcommandTerm: (command) => command.name(),
-    // Commander would order the groups by registration.
+    // Keep the order of `groups`. By default, Commander orders the groups by when their commands were registered.
     groupItems: (_, visible, groupOf) => Map.groupBy(visible, groupOf),
   })
 }

@@ -42,7 +42,7 @@ export class Interrupted extends Error {
 const byHand = "'potluck start'"
 
 export class Context {
-  /** A command may switch to another home directory: that of the user who ran sudo, or one for a friend's copies. */
+  /** A command may replace this with the home directory of the user who ran sudo, or with one for a friend's copies. */
   home: Home
   /** True if `--home` or POTLUCK_HOME was given. */
   readonly #isHomeChosen: boolean
@@ -78,7 +78,10 @@ export class Context {
     }
   }
 
-  /** Returns `--timeout` for a peer that applies it itself. The signal then aborts only if that peer does not answer. */
+  /**
+   * Returns `--timeout` in milliseconds, for a command that lets the peer enforce it. Postpones the local timeout by
+   * `times.catchUpMs`, so that it fires only if the peer does not answer.
+   */
   delegateTimeout(): number | undefined {
     if (!this.#timeout) return undefined
     const { limitMs, cancel, abort } = this.#timeout
@@ -91,7 +94,10 @@ export class Context {
     return new Autostart({ home: this.home, random: systemRandom })
   }
 
-  /** Under sudo the default home directory is root's. If root has none, returns that of the user who ran sudo. */
+  /**
+   * The home directory of the user who ran sudo, for use instead of root's. Undefined without sudo, if a home directory
+   * was given explicitly, or if root's home directory exists or has a service installed.
+   */
   async #homeOfSudoUser(): Promise<Home | undefined> {
     const user = !this.#isHomeChosen && sudoUser()
     if (!user || !(await this.home.isMissing()) || (await this.autostart.installed())) return undefined
@@ -134,13 +140,14 @@ export class Context {
   }
 
   /**
-   * Adapts the commands that `text` suggests to this home directory. If a service is installed, its command replaces
-   * 'potluck start', whose peer would stop when the terminal closes.
+   * Adapts the commands that `text` suggests to this home directory. If a service is installed, suggests starting the
+   * service instead of 'potluck start', because a peer started by hand stops when its terminal closes.
    */
   async adaptAdvice(text: string, verb: 'start' | 'restart' = 'start'): Promise<string> {
     const command = text.includes(byHand) && (await this.serviceCommand(verb))
     const advice = command ? text.replaceAll(byHand, () => `'${command}'`) : text
-    // In the home directory for a friend's copies, commands need `--home`, or they would act on the user's own.
+    // If this home directory keeps a friend's copies, add `--home` to the commands suggested for this machine. Without
+    // it they would act on the user's own home directory.
     return /-friend\d*$/.test(this.home.path)
       ? advice.replace(
           /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g,

@@ -1,5 +1,6 @@
-// Says in one sentence why the program cannot start on this system, and what to do about it. The launcher loads this file only after a
-// failure, and the install scripts use it too. It is plain JavaScript, so that an old Node.js can run it.
+// Says in one sentence why the program cannot start on this system, and what to do about it. The launcher loads this
+// file only after a failure, and the install scripts use it too. It is plain JavaScript, so that an old Node.js can run
+// it.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'

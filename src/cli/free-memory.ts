@@ -4,7 +4,10 @@ import type { Clock } from '../base/clock.ts'
 import { platform } from '../base/platform.ts'
 import { systemFunction } from '../content/files/system/ffi.ts'
 
-/** A busy peer collects garbage more often than this, and would only request the same memory again. */
+/**
+ * Memory is returned only after this long without a full garbage collection. A busy peer collects more often, and would
+ * only request the same memory again.
+ */
 const quietMs = 5_000
 
 const mallocTrim = systemFunction((ffi): ((keptBytes: bigint) => number) | undefined => {
@@ -12,10 +15,13 @@ const mallocTrim = systemFunction((ffi): ((keptBytes: bigint) => number) | undef
   return platform.hasLinuxCalls ? ffi.dlopen(null, { malloc_trim: signature }).functions.malloc_trim : undefined
 })
 
-/** Calls `trim` once after each series of full garbage collections, with no timer in between. Returns a function that stops it. */
+/**
+ * Calls `trim` whenever `quietMs` have passed since the last full garbage collection. After that, no timer runs until
+ * the next collection. Returns a function that stops watching.
+ */
 export function returnFreeMemory(clock: Clock, trim: () => unknown = () => mallocTrim()?.(0n)): () => void {
   let cancel: (() => void) | undefined
-  // Only a full collection finalizes a registered object.
+  // Detect full collections by registering an unreachable object, which only a full collection finalizes.
   const collections = new FinalizationRegistry<undefined>(() => {
     cancel?.()
     cancel = clock.timer(quietMs, trim)

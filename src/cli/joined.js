@@ -49,7 +49,7 @@ function writeCache(compiled, { source, cache }) {
     appendFileSync(`${cache}.new`, compiled)
     renameSync(`${cache}.new`, cache)
   } catch {
-    // The next start takes longer, and tries again.
+    // Ignore the failure. Without the cache the next start is only slower, and it tries to write the cache again.
   }
 }
 

@@ -15,6 +15,7 @@ const startsPeer = process.argv.some(
 )
 
 // V8 reads this flag only at startup (see src/peer/node/heap.ts), and BusyBox's `env` cannot pass it in a shebang line.
+// So the launcher passes it when it restarts Node.js.
 const heapFlag = '--max-semi-space-size=4'
 const hasHeapFlag = /--max[-_]semi[-_]space[-_]size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
 const nodeArgs = [...(hasHeapFlag ? [] : [heapFlag]), ...process.execArgv]
@@ -32,14 +33,15 @@ else if (major >= 24) {
   if (process.env.POTLUCK_LAUNCHED && process.channel) {
     delete process.env.POTLUCK_LAUNCHED
     process.channel.unref()
-    // The launcher was killed by a signal that it cannot forward, and that was meant for this process.
+    // If the channel closes, the parent launcher was killed by a signal that it cannot forward, such as SIGKILL. That
+    // signal was meant for the program, so end this process too.
     process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
   }
   const { createRequire, enableCompileCache } = await import('node:module')
   const compiled = compileCacheDirectory()
   if (compiled) enableCompileCache(compiled)
-  // lmdb would load a second native library, which speeds up long strings in MessagePack. We store only numbers in that
-  // format.
+  // Keep lmdb from loading a second native library. It only speeds up long strings in MessagePack, and we store only
+  // numbers in that format.
   process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED ??= 'true'
   // Print a diagnosis if lmdb's native library cannot be loaded. It is first loaded when a command opens a home
   // directory, and a failure there would otherwise be reported as a bug.
@@ -61,20 +63,20 @@ else if (major >= 24) {
   await (ownRuntime ? runChild(ownRuntime) : fail(({ oldNode }) => oldNode()))
 }
 
-/** Runs the program on `runtime`, and exits with it. */
+/** Runs the program as a child process with the Node.js executable `runtime`, and exits when the child does. */
 async function runChild(runtime) {
   const { spawn } = await import('node:child_process')
   const child = spawn(runtime, restartArgs, {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env: { ...restartEnv, POTLUCK_LAUNCHED: '1' },
   })
-  // Forward signals, and let the child shut down by itself. On Windows the console signals the child too, and `kill`
-  // would terminate it at once.
+  // Forward signals, and let the child shut down by itself. Do not forward them on Windows: the console signals the
+  // child too, and `kill` would terminate it at once.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
     process.on(signal, () => isWindows || child.kill(signal))
   const cannotStart = () => fail(({ runtimeFailure }) => runtimeFailure(runtime))
   child.on('error', cannotStart)
-  // 127 is the exit code of the dynamic loader; the program never uses it.
+  // Exit code 127 means that the dynamic loader could not start Node.js. The program itself never uses it.
   child.on('exit', (code, signal) => (code === 127 ? cannotStart() : process.exit(signal ? 1 : code)))
 }
 
@@ -114,15 +116,15 @@ async function entry() {
   if (!has('src/cli/main.ts')) return has(bundle) ? bundle : 'dist/cli/main.js'
   if (!has(bundle)) return 'src/cli/main.ts'
   const { stateOfSources } = await import('./sources.js')
-  // A build that is running, or was interrupted, has not written this file yet.
+  // This file has the fingerprint of the bundle's sources. It is missing if a build is running or was interrupted.
   const stamp = 'dist/bundle/made-from'
   const isCurrent = has(stamp) && readFileSync(new URL(stamp, root), 'utf8') === stateOfSources(fileURLToPath(root))
   return isCurrent ? bundle : 'src/cli/main.ts'
 }
 
 /**
- * The directory for cached compiled code. The default of Node.js is below /tmp and belongs to the first user who
- * creates it, who could plant code there for other users to run.
+ * The directory for cached compiled code. The default of Node.js is avoided, because it is below /tmp and belongs to
+ * the first user who creates it, who could plant code there for other users to run.
  */
 function compileCacheDirectory() {
   const { NODE_COMPILE_CACHE, XDG_CACHE_HOME, LOCALAPPDATA, HOME } = process.env

@@ -126,7 +126,8 @@ export async function main(keepCompiled = () => {}): Promise<void> {
     mayEnd()
   }
   await flushMessages()
-  // Commands close what they opened. A handle that is left over must not keep a finished command from ending.
+  // Exit explicitly once stdout is written. Commands close what they open, but a leaked handle would otherwise keep the
+  // process running.
   if (process.stdout.writableLength === 0) exitProcess()
   process.stdout.once('drain', () => exitProcess())
 }

@@ -50,7 +50,7 @@ export function copiesText({ held, copies }: { held: number; copies: number }): 
 /** For example, `photos, 1.2 GiB, 3 May, from laptop, on 3 machines`, followed by the reason if copies are missing. */
 export function pinLine(pin: PinInfo, nowMs: number): string {
   const { copies, why, state, open = 0 } = pin
-  // A coordinator of an earlier release reports no cause.
+  // A coordinator of an earlier release reports no cause, so derive it from the pin's status.
   const { cause } = pin.cause || pin.places.length === 0 ? pin : causeOf(pin)
   // If every machine has the pin already, no more copies are possible, so the shortage is not mentioned.
   const all = state === 'waiting' && cause === 'members' ? pin.held + open : 0

@@ -1,5 +1,5 @@
-// Lowers the CPU priority of `potluck start`, so that the user's programs come first. It is part of the command line because the
-// library must never change an application's priority.
+// Lowers the CPU priority of `potluck start`, so that the user's programs come first. It is part of the command line
+// because the library must never change an application's priority.
 import { readdirSync } from 'node:fs'
 import os from 'node:os'
 import type { Clock } from '../base/clock.ts'
@@ -46,12 +46,13 @@ function lowerUnlessStarved(clock: Clock): () => void {
 
 /**
  * The IDs of all threads but the main one, on Linux. There each thread has its own priority, and a new thread inherits
- * that of its creator.
+ * the priority of the thread that creates it.
  */
 function otherThreads(): number[] {
   try {
     const threads = platform.hasLinuxCalls ? readdirSync('/proc/self/task').map(Number) : []
-    // If /proc belongs to another PID namespace, its thread IDs would refer to other processes here.
+    // Ignore a list that lacks this process's ID. /proc then belongs to another PID namespace, and its thread IDs would
+    // refer to other processes here.
     return threads.includes(process.pid) ? threads.filter((thread) => thread !== process.pid) : []
   } catch {
     return []

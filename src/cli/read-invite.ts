@@ -30,7 +30,7 @@ async function readStdin({ output, signal }: Context): Promise<string> {
   try {
     return decodeText(bytes)
   } catch {
-    // An invite is ASCII, whatever encoding the rest of the message has.
+    // The encoding is unknown. Latin-1 may garble the surrounding message, but not the invite, which is ASCII.
     return bytes.toString('latin1')
   }
 }

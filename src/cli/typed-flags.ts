@@ -20,7 +20,7 @@ export function durationFlag(output: Messages, flag: string, value: unknown): nu
   return durationMs
 }
 
-/** Milliseconds since 1970 of `--at` or `--since`. Throws REQUEST_INVALID. */
+/** Parses the value of `--at` or `--since` into milliseconds since 1970. Throws REQUEST_INVALID. */
 export function pastFlag(output: Messages, flag: string, text: string): number {
   try {
     const atMs = parseMoment(text, 'past', systemClock.nowMs())
@@ -31,13 +31,13 @@ export function pastFlag(output: Messages, flag: string, text: string): number {
   }
 }
 
-/** Milliseconds since 1970 of `--expires`; undefined for no expiry. Throws TIME_INVALID. */
+/** Parses the value of `--expires` into milliseconds since 1970; undefined for no expiry. Throws TIME_INVALID. */
 export function expiresFlag(output: Messages | undefined, value: unknown): number | undefined {
   if (value === undefined || /^(never|forever)$/i.test(String(value))) return undefined
   return futureFlag(output, '--expires', String(value))
 }
 
-/** Milliseconds since 1970 of a duration from now, or a date. Throws TIME_INVALID. */
+/** Parses a date, or a duration from now, into milliseconds since 1970. Throws TIME_INVALID. */
 export function futureFlag(output: Messages | undefined, flag: string, text: string): number {
   const atMs = parseMoment(text, 'future', systemClock.nowMs())
   if (output) warn(output, flag, momentWarning(text))

@@ -132,7 +132,7 @@ const registerPaths: Register = (folder) => {
   })
 }
 
-/** Prints a line for each path of a batch, and throws the last failure. */
+/** Prints a line for each path of a batch. If any failed, the last failure is thrown instead of printed. */
 async function report(
   output: Output,
   name: string,

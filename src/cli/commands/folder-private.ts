@@ -28,8 +28,8 @@ export function consequenceLines({ affected, locked, unasked }: Converted): stri
 }
 
 /**
- * Returns true if the user has confirmed the effects on keys, links and locks, and false if there are none. Throws
- * CONFIRMATION_NEEDED.
+ * Lists the effects on keys, links and locks, and returns true once the user confirms them. Returns false without
+ * asking if there are none. Throws CONFIRMATION_NEEDED if the user declines or there is no terminal.
  */
 export async function confirmPrivate(
   { folders, output, signal }: { folders: PeerFolders; output: Output; signal: AbortSignal },

@@ -34,8 +34,9 @@ export function folderQuestions({ peer, output, signal }: OnPeer): FolderQuestio
 }
 
 /**
- * Asks for confirmation if a private folder that this machine cannot read may have the same name. Returns the `yes`
- * option for creating the folder. Throws CONFIRMATION_NEEDED if the user declines.
+ * On a terminal, asks for confirmation if a private folder that this machine cannot read may have the same name.
+ * Returns the `yes` option for creating the folder: true if the user has confirmed, undefined if nothing was asked.
+ * Throws CONFIRMATION_NEEDED if the user declines.
  */
 export async function confirmNewFolder(on: OnPeer, name: string): Promise<true | undefined> {
   const hidden = isInteractive() ? await listHidden(on.peer, { name, signal: on.signal }) : []
@@ -45,8 +46,8 @@ export async function confirmNewFolder(on: OnPeer, name: string): Promise<true |
 }
 
 /**
- * Runs `attempt`, with a confirmation if it would download files from a cloud service. With `yes` it only warns. Throws
- * DOWNLOAD_NEEDED if the user declines.
+ * Runs `attempt`. If that would download files from a cloud service, asks the user first; with `yes`, prints a warning
+ * instead of asking. Throws DOWNLOAD_NEEDED if the user declines.
  */
 export function confirmDownload<T>(on: OnPeer, yes: unknown, attempt: (download?: boolean) => Promise<T>): Promise<T> {
   const announce = async (sentence: string): Promise<boolean> => {

@@ -177,16 +177,19 @@ function notesOn({ note, lockedAt, gaps, unavailable, kept, leftOut }: RestoredF
 async function beforeLast(peer: Peer, name: string, file: string | undefined, signal: AbortSignal): Promise<number> {
   const [status] = await Array.fromAsync(peer.folders.status(name, { signal }))
   if (file === undefined) {
-    // Changes that a wrong clock has dated in the future are listed first, and must not hide more recent deletions.
+    // Changes that a wrong clock has dated in the future are listed first, and could hide the latest deletions. So
+    // search both with and without future changes, and prefer the result without them.
     const found = await Promise.all(
       [Number.POSITIVE_INFINITY, systemClock.nowMs() + times.folderClockSlackMs].map((latestMs) =>
         beforeDeletions(peer, name, latestMs, signal),
       ),
     )
     const atMs = found[1] ?? found[0]
-    // A folder is paused if its whole directory has disappeared, possibly before any deletion was recorded.
+    // If a paused folder has no recent deletions, restore its current state. It may have paused because its whole
+    // directory disappeared, before any deletion was recorded.
     if (atMs !== undefined || status?.state === 'paused') return atMs ?? systemClock.nowMs()
-    // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given.
+    // A deletion dated by a slow clock is not listed as the newest change. A restore undoes it whatever time is given,
+    // so look for one with a dry run at the current time.
     const nowMs = systemClock.nowMs()
     const trial = peer.folders.restore(name, nowMs, { deletedOnly: true, dryRun: true, signal })
     if (
@@ -241,7 +244,8 @@ async function beforeDeletions(
       // All changes from one scan have the same time, so an edit among them does not end the series.
       if (change !== 'deleted' && atMs === (firstMs ?? newestMs)) continue
       if (firstMs === undefined && atMs < newestMs) return undefined
-      // Choose the earliest time possible, because deletions of empty directories are not listed.
+      // This change precedes the series. Go back as far as this change, but at most `deletionGapMs` before the first
+      // deletion: the series may have begun with deletions of empty directories, which are not listed.
       if (change !== 'deleted' || (firstMs ?? atMs) - atMs > deletionGapMs)
         return firstMs && Math.min(firstMs - 1, Math.max(atMs, firstMs - deletionGapMs))
       firstMs = atMs

@@ -297,7 +297,7 @@ function text({
       const lacks = files === null ? 'may lack some changes' : `lacks ${amount}`
       return `  ${machine} ${lacks}: ${why}`
     }),
-    // Held files are at the end of `problems`, and `checkLines` prints them.
+    // Leave out the held files, which are at the end of `problems`, because `checkLines` prints them.
     ...problems
       .slice(0, problems.length - (checks.held?.paths.length ?? 0))
       .map(({ path, why }) => `  not shared: ${path}: ${why}`),

@@ -13,7 +13,7 @@ interface Point {
 }
 
 /**
- * Resolves the flags to a time or a snapshot. `typed` is the value of `--at` or `--since`, and `label` that of
+ * Resolves the flags to a time or a snapshot. `typed` is the value of `--at` or `--since`, and `label` is the value of
  * `--snapshot`; exactly one must be given. Throws REQUEST_INVALID.
  */
 export async function pointInHistory(

@@ -59,7 +59,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, comman
     output.say(
       `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${command} config capacity 20GB' sets another limit`,
     )
-  // A running peer of an earlier release does not have the setting.
+  // Read all settings instead of asking for `presence` by name, which a running peer of an earlier release lacks.
   if ((await peer.config()).presence === '')
     output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), command))
 }

@@ -124,7 +124,7 @@ const registerRestore: Register = (kit) =>
     ],
     examples: ['potluck kit restore potluckkit1-… ~/restored', 'potluck kit restore potluckkit1-… ~ --from 192.0.2.7'],
     action: onPeer(async ({ peer, output, signal }, words, { from, at, trash }) => {
-      // The lines of a key may be pasted without quotes.
+      // A key that is pasted without quotes arrives as several arguments, so join all but the last.
       const [key, directory] = [words.slice(0, -1).join(' '), words.at(-1)!]
       // An empty argument, such as an unset shell variable, would resolve to the working directory.
       if (directory === '') throw new NodeError('REQUEST_INVALID', 'the directory cannot be empty')
@@ -153,8 +153,8 @@ const registerRestore: Register = (kit) =>
   })
 
 /**
- * If the key has rendezvous addresses, says what using them discloses to third parties. Returns the key, without those
- * addresses if the user declines.
+ * If the key has rendezvous addresses and this peer's rendezvous is off, says what using them discloses to third
+ * parties, and asks for consent on a terminal. Returns the key, without those addresses if the user declines.
  */
 async function agreedKey({ peer, output, signal }: OnPeer, typed: string): Promise<string> {
   const { formatKitKey, parseKitKey } = await import('../../folders/private/kit-key.ts')
@@ -197,7 +197,7 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: Ki
 
 /**
  * Formats the printable kit. Its QR code is inverted for paper, because a terminal draws light on dark and a printer
- * dark on light. Uppercase text makes the code smaller.
+ * dark on light. The key is encoded in uppercase, which makes the QR code smaller.
  */
 export function pageOf({ id, key, machine, maker, created, holders }: KitCreated, { isForPaper = false } = {}): string {
   const [secret = '', addresses] = key.split('.')

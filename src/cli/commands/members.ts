@@ -103,8 +103,8 @@ function demotionWarnings({ role, previous }: RoleChanged): string[] {
 }
 
 /**
- * The last fields of a member's line: the role in a cluster without roles, the presence, and when it was last seen.
- * They come last so that the other fields keep the positions that scripts expect.
+ * The last fields of a member's line: `admin` if the cluster uses no roles, the presence, and for a member that is not
+ * alive, when it was last seen. They come last so that the other fields keep the positions that scripts expect.
  */
 function laterParts({ role, presence, liveness, lastSeen }: MemberInfo): string[] {
   const agoMs = lastSeen === undefined ? undefined : Math.max(0, systemClock.nowMs() - Date.parse(lastSeen))

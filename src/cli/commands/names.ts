@@ -245,13 +245,14 @@ function writing(flags: Record<string, unknown>) {
 function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
   const counted = wanted > 0 ? `  (${acks} of ${wanted})` : ''
   const others = conflicts.map((other) => `\n  conflicts with  ${other ?? '(removed)'}`).join('')
-  // A name that starts with a dash gets `--` before it, and flags must precede that.
+  // `shellWord` puts `--` before a name that starts with a dash. No flag can follow `--`, so `--merge` then goes first.
   const words = name.startsWith('-') ? `--merge VALUE ${shellWord(name)}` : `${shellWord(name)} --merge VALUE`
   const advice = conflicts.length > 0 ? `\n  choose with 'potluck name set ${words}'` : ''
   return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
 }
 
-// `-` reads stdin. Reading stops once the limit is exceeded, so the size of a refused value is unknown.
+// Returns `text`, or the content of stdin if `text` is `-`. Reading stops once the size limit is exceeded, so the error
+// cannot say how large the value is.
 async function givenValue(text: string): Promise<string> {
   if (text !== '-') return text
   const pieces: Uint8Array[] = []

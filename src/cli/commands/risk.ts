@@ -1,4 +1,5 @@
-// `potluck risk`: what would be lost if a machine died now, and what to do about it. It puts the typed report into sentences.
+// `potluck risk`: what would be lost if a machine died now, and what to do about it. It turns the typed report into
+// sentences.
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { counted, describeDuration, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'

@@ -58,7 +58,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
 
 /**
  * Warns, and asks whether to continue, if a system service uses another home directory. Before 0.4.0, 'sudo potluck
- * service install' used root's, which may therefore have all of this user's data.
+ * service install' used root's home directory, which may therefore have all of this user's data.
  */
 async function warnOfSystemService({ autostart, home, output, signal }: Context): Promise<void> {
   const other = await autostart.otherSystemHome()

@@ -14,7 +14,7 @@ export const groupsFlags: [flag: string, explain: string][] = [
 
 /** Three copies must be possible after one member is lost. */
 const membersLeast = 4
-/** More would take several gigabytes of memory. */
+/** Simulating more groups would take several gigabytes of memory. */
 const groupsMost = 500_000
 
 export async function simGroups(output: Output, signal: AbortSignal, flags: Record<string, unknown>): Promise<void> {

@@ -181,8 +181,8 @@ function createdText(path: string, isNew: boolean, { network }: Config): string 
 }
 
 /**
- * Saves flags as settings, and reports those that are not saved and so apply only to this start, for example because
- * the setting already has another saved value.
+ * Saves the flags as settings. A flag that is not saved, for example because its setting already has another saved
+ * value, applies only to this start; a message says so.
  */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
@@ -214,8 +214,9 @@ async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'sig
 }
 
 /**
- * Whether stdout goes to a log, which must not contain a login link. A terminal that systemd started also inherits
- * JOURNAL_STREAM, so the device and inode in that variable are compared with those of stdout.
+ * Whether stdout goes to a log, which must not contain a login link. That is assumed for every format but `plain`, and
+ * if stdout is systemd's journal. JOURNAL_STREAM is also set in a terminal that systemd started, so it counts only if
+ * it has stdout's device and inode.
  */
 function isLogged(form: LogForm): boolean {
   if (form !== 'plain') return true

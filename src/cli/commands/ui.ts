@@ -76,7 +76,10 @@ async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<strin
   return undefined
 }
 
-/** A login link for each origin of a reverse proxy. A running peer of an earlier release has no such setting. */
+/**
+ * A login link for each reverse proxy in the setting `page.origins`. A running peer of an earlier release has no such
+ * setting.
+ */
 async function proxiedLinks(peer: Peer): Promise<string[]> {
   const origins = ((await peer.config())['page.origins'] ?? []) as string[]
   return await Promise.all(origins.map(async (origin) => `${origin}/${new URL((await peer.ui()).url).hash}`))

@@ -31,7 +31,7 @@ export const registerUpkeep: Register = (parent) => {
     summary: 'check every stored block against its hash',
     examples: ['potluck verify', 'potluck --json verify'],
     action: onReadingPeer('verify', async ({ peer, isHomeMissing, output, signal }) => {
-      // Success would hide that the disk with the home directory is not mounted.
+      // Fail instead of verifying an empty store: the home directory may be missing because its disk is not mounted.
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified

@@ -30,13 +30,22 @@ export const fileIoLimits = {
   exportSymlinksMax: 1_000_000,
   /** How many files `get --delete` names when it reports those that it left alone. */
   foreignFilesReportedMax: 100,
-  /** Table rows about written directories or files that `get` saves in one transaction, since each costs a sync. */
+  /**
+   * `get` records the files and directories that it writes. It saves this many rows in one transaction, since each
+   * transaction costs a sync.
+   */
   folderNotesTogether: 1_000,
   /** Memory for the central directories of all ZIP archives being streamed: enough for about two million files. */
   zipListsBytes: 256 * MiB,
-  /** Users' files open for reading across all operations, and as many for writing. The store needs descriptors too. */
+  /**
+   * How many of the user's files all operations together may have open for reading. The same limit applies separately
+   * to writing. It is only a share of the process's limit, because the store needs descriptors too.
+   */
   userFilesOpenMax: openAtMost(100_000, 1 / 8),
-  /** After an add has processed this much of a directory, it counts the total to show progress to the waiting user. */
+  /**
+   * An add starts measuring a directory's total size, for the progress display, once it has made `pieces` progress
+   * reports or has read `bytes`.
+   */
   addedBeforeCounting: { pieces: 500, bytes: 64 << 20 },
 } as const
 

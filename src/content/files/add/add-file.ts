@@ -89,7 +89,8 @@ export class AddRun {
 
   /** A copy-on-write clone of the file; undefined if cloning is impossible or not worthwhile. */
   async clone(path: string, sizeBytes: number): Promise<Clone | undefined> {
-    // Small blocks are cheaper to store in the catalog, and only raw leaves are exact byte ranges of the file.
+    // Do not clone a small file, which is cheaper to store in the catalog. A clone is also useless without raw leaves,
+    // because other leaves are not exact byte ranges of the file.
     if (sizeBytes <= limits.inlineBytesMax || !this.profile.rawLeaves) return undefined
     return await this.#writer.clone?.(path)
   }
@@ -181,7 +182,7 @@ export async function addFile(run: AddRun, path: string, options: AddFileOptions
     clone = use === 'reference' || use === 'only' ? undefined : await run.clone(path, sizeBytes)
     origin = use && { path, mtimeMs: before.mtimeMs, use }
     const root = clone ? undefined : await addOpen(run, { descriptor, path, sizeBytes, origin })
-    // By path, not by descriptor: a file that was replaced meanwhile has changed too.
+    // Check the path instead of the open descriptor, to also detect that another file has replaced this one.
     const after = await describe(path)
     if (after?.size !== sizeBytes || after.mtimeMs !== before.mtimeMs || after.ino !== before.ino) throw changed(path)
     if (root) return root

@@ -29,7 +29,7 @@ export interface StreamOptions extends Abortable, Reporting {
 }
 
 export interface AddOptions extends StreamOptions, Preserving {
-  /** Leave the bytes of leaves in the user's files. Needs a profile with raw leaves. */
+  /** Store references to the user's files instead of copying their bytes. Needs a profile with raw leaves. */
   reference?: boolean
   /** Include directory entries whose names begin with a dot. The path given by the caller is always included. */
   hidden?: boolean
@@ -184,7 +184,7 @@ class Tree {
   #unbatched: Found[] = []
   #root: Part | undefined
 
-  /** `except` is a real path. */
+  /** `except` is `options.except` with its symbolic links resolved. */
   constructor(run: AddRun, lanes: Lanes, options: AddOptions, except: string | undefined) {
     this.#run = run
     this.#lanes = lanes

@@ -37,7 +37,7 @@ export async function* chunksOfStream(run: AddRun, pieces: AsyncIterable<Uint8Ar
         chunk = memory = undefined
         used = 0
       }
-    // A copy, so that a small file does not keep a large buffer alive.
+    // Copy the last, partial chunk, so that a small file does not keep a large buffer alive.
     if (chunk || isEmpty) yield { bytes: new Uint8Array(chunk?.subarray(0, used) ?? []), memory: undefined }
   } finally {
     memory?.release()

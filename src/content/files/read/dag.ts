@@ -164,7 +164,7 @@ export class Seen {
     return this.#nodes.size >= limits.walkNodesMax
   }
 
-  /** Returns false if the block is known to have been visited. */
+  /** Remembers the block, unless the limit for its kind is reached. Returns false if it was already remembered. */
   add(cid: CID): boolean {
     if (this.has(cid)) return false
     if (cid.code !== codecs.raw && !this.isFull) this.#nodes.add(keyOf(cid))
@@ -173,7 +173,7 @@ export class Seen {
   }
 }
 
-// The codec belongs to the key: the same bytes have links as dag-pb and none as raw.
+// The key includes the codec, because the same bytes have links as dag-pb and none as raw.
 function keyOf(cid: CID): string {
   return cid.code.toString(36) + textOf(cid.multihash.bytes)
 }

@@ -39,7 +39,10 @@ interface Item {
   tsize: number
 }
 
-/** The entries of a directory with their types. Throws NOT_DIRECTORY, DAG_INVALID, DAG_TOO_LARGE, and what the reader throws. */
+/**
+ * The entries of a directory with their types. Throws NOT_DIRECTORY, DAG_INVALID, DAG_TOO_LARGE, and what the reader
+ * throws.
+ */
 export async function* listDirectory(
   reader: BlockReader,
   cid: CID,

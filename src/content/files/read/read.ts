@@ -44,7 +44,10 @@ export async function* readFile(reader: BlockReader, cid: CID, options: ReadOpti
   for await (const { bytes } of leavesOf(reader, cid, options)) yield bytes!
 }
 
-/** The leaves that hold the range, clipped to it. With `skipRaw`, raw leaves below the root are neither read nor clipped. */
+/**
+ * The leaves that hold the range, clipped to it. With `skipRaw`, raw leaves below the root are neither read nor
+ * clipped.
+ */
 export function leavesOf(
   reader: BlockReader,
   cid: CID,
@@ -64,7 +67,7 @@ export function leavesOf(
   return walk<Piece, Leaf>(reader, [{ cid, offset: 0, sizeBytes: undefined, depth: 0 }], rules, options)
 }
 
-/** The blocks that it takes to read a range of a file, each after the one that links to it. Throws as `readFile` does. */
+/** The blocks needed to read a range of a file, each after the one that links to it. Throws as `readFile` does. */
 export function fileBlocks(reader: BlockReader, cid: CID, options: ReadOptions = {}): AsyncGenerator<Block> {
   const from = Math.max(0, options.offset ?? 0)
   const to = from + Math.max(0, options.length ?? Number.POSITIVE_INFINITY)

@@ -25,7 +25,10 @@ export interface Resolved {
   way: CID[]
 }
 
-/** Throws PATH_NOT_FOUND naming the part that is missing, PATH_TO_VALUE, CODEC_UNSUPPORTED, DAG_INVALID, and what the reader throws. */
+/**
+ * Throws PATH_NOT_FOUND (which names the missing segment), PATH_TO_VALUE, CODEC_UNSUPPORTED, DAG_INVALID, and what the
+ * reader throws.
+ */
 export async function resolvePath(reader: BlockReader, ref: Ref, options: Abortable = {}): Promise<Resolved> {
   let block = await reader.get(ref.root, options)
   const way = [block.cid]
@@ -74,7 +77,8 @@ async function follow(
       `${parent} has codec 0x${block.cid.code.toString(16)}, in which potluck cannot follow a path`,
     )
   const name = ref.path[depth]!
-  // Invalid UTF-8 in a name decodes to U+FFFD, so a name with that character cannot be filtered by its bytes.
+  // Given a name, `unixfsOf` keeps only the links whose names begin with its bytes. Do not pass a name with U+FFFD: it
+  // may stand for a link name with invalid UTF-8, which matches only after decoding.
   const node = unixfsOf(block, name.includes('\ufffd') ? undefined : name)
   if (node.type === 'file') throw notFound(`there is no '${name}' in ${parent}: it is a file, not a directory`)
   if (node.type === 'symlink')

@@ -15,7 +15,7 @@ export interface Expanded<Item, Given> {
 }
 
 export interface WalkRules<Item, Given> {
-  /** The block that the item needs; undefined if it needs none. Asked once, some time before `expand`. */
+  /** The block that the item needs; undefined if it needs none. Called once, some time before `expand`. */
   cidOf(item: Item): CID | undefined
   expand(item: Item, block: Block | undefined): Expanded<Item, Given>
 }

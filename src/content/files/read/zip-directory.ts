@@ -1,6 +1,6 @@
-// Keeps the central directory of a ZIP archive in serialized form. compress-commons would retain about 400 bytes of objects per
-// entry and serialize them all in one blocking call. Only this file uses private members of that package, which is why
-// its version is pinned.
+// Keeps the central directory of a ZIP archive in serialized form. compress-commons would retain about 400 bytes of
+// objects per entry and serialize them all in one blocking call. Only this file uses private members of that package,
+// which is why its version is pinned.
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
 import { ArchiveOutput } from './archive.ts'
 
@@ -22,7 +22,7 @@ export function compactDirectory(zip: ZipArchiveOutputStream): void {
       this.length++
       internals._writeCentralFileHeader.call(sink, entry)
     },
-    // The library iterates once, to write the directory.
+    // The library calls this once, to write the central directory. Write the saved headers instead of iterating.
     forEach() {
       for (const batch of headers.takeAll()) zip.write(batch)
     },

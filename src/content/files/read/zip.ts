@@ -1,6 +1,7 @@
-// Streams a directory as an uncompressed ZIP archive; large files, such as photos and videos, are usually compressed already.
-// Streaming readers such as Java's ZipInputStream accept a stored entry only if its checksum precedes it. Small files are therefore
-// read whole and stored, and larger ones are streamed as deflate at level 0, which marks its own end.
+// Streams a directory as an uncompressed ZIP archive; large files, such as photos and videos, are usually compressed
+// already. Streaming readers such as Java's ZipInputStream accept a stored entry only if its checksum precedes it.
+// Small files are therefore read whole and stored, and larger ones are streamed as deflate at level 0, which marks its
+// own end.
 import { PassThrough } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
@@ -56,7 +57,10 @@ export interface ZipOptions extends Abortable {
   room?: ZipMemoryBudget
 }
 
-/** Archives the files and directories below `cid` under `name`. Symbolic links are omitted: they are not portable in ZIP. */
+/**
+ * Archives the files and directories below `cid` under `name`. Symbolic links are omitted: they are not portable in
+ * ZIP.
+ */
 export async function* zipOf(
   reader: BlockReader,
   { cid }: Pick<Resolved, 'cid'>,
@@ -71,7 +75,7 @@ export async function* zipOf(
   compactDirectory(zip)
   const output = new ArchiveOutput()
   const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
-  // `ended` rejects if the archive is abandoned, and nothing awaits it then.
+  // Avoid an unhandled rejection: `ended` rejects if the archive is abandoned, and nothing awaits it then.
   ended.catch(() => {})
   let takenBytes = 0
   try {

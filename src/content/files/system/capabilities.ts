@@ -1,5 +1,5 @@
 // Detects what a mounted file system can store, by testing it with a few temporary files. Mount options affect the
-// results as much as the type does, so the type decides only what cannot be tested.
+// results as much as the type does, so the type is used only for properties that cannot be tested.
 
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
@@ -15,7 +15,10 @@ export interface Capabilities extends FileSystemType {
   probed: boolean
   /** Names that differ only in case are one file. */
   foldsCase: boolean
-  /** `equivalent`: the Unicode forms of a name are one file (APFS). `rewritten`: it is also listed in another form (HFS+). */
+  /**
+   * `equivalent`: the Unicode forms of a name are one file (APFS). `rewritten`: in addition, a name is listed in
+   * another form (HFS+).
+   */
   unicode: 'distinct' | 'equivalent' | 'rewritten'
   /** Permission bits are really stored, not synthesized from mount options. */
   modes: boolean
@@ -71,7 +74,7 @@ export async function probeCapabilities(
       clones: await succeeds(fs.copyFile(file, clone, constants.COPYFILE_FICLONE_FORCE)),
     }
   } catch {
-    // Read-only or full.
+    // The tests could not run, usually because the disk is read-only or full.
     return estimate
   } finally {
     for (const path of paths) {
@@ -81,7 +84,7 @@ export async function probeCapabilities(
   }
 }
 
-/** Entries whose modes and times are sampled where nothing can be written. */
+/** How many directory entries `estimateCapabilities` samples for their modes and times. */
 const sampleSize = 32
 
 async function estimateCapabilities(directory: string, type: FileSystemType): Promise<Capabilities> {
@@ -92,7 +95,8 @@ async function estimateCapabilities(directory: string, type: FileSystemType): Pr
   const hasRoundTimes = sample.every(({ ctimeMs }) => ctimeMs % 10 === 0)
   // Synthesized modes are the same for files and directories, unless the mount has a separate mask for each.
   const isUniform = sample.every(({ mode }) => (mode & 0o777) === (top.mode & 0o777))
-  // macOS and Windows report no type. There, FAT derives file IDs from positions on the disk, which change and are reused.
+  // macOS and Windows report no file system type, so recognize FAT by its round times and lack of modes. Do not trust
+  // its inode numbers: they come from positions on the disk, which change and are reused.
   const hasNoModes = !platform.hasModes || (isUniform && sample.some((entry) => entry.isFile()))
   const stableInodes = type.stableInodes && !(type.type === 'unknown' && hasRoundTimes && hasNoModes)
   const isCoarse = !stableInodes && hasRoundTimes
@@ -102,7 +106,8 @@ async function estimateCapabilities(directory: string, type: FileSystemType): Pr
     ...type,
     stableInodes,
     probed: false,
-    // Wrongly assuming that names are folded costs a directory listing. Wrongly assuming the opposite can lose a file.
+    // Assume that names that differ only in case or Unicode form are one file. If that is wrong, it costs a directory
+    // listing, whereas the opposite mistake can lose a file.
     foldsCase: true,
     unicode: 'equivalent',
     modes,
@@ -116,7 +121,7 @@ async function estimateCapabilities(directory: string, type: FileSystemType): Pr
 
 /**
  * True if permission bits are stored. Tests two modes, since one could match a synthesized mode by chance. Each file is
- * created with its mode, because a mount that refuses `chmod` may still store that.
+ * created with its mode, because a mount that refuses `chmod` may still store the mode given at creation.
  */
 async function storesModes(file: string, second: string): Promise<boolean> {
   await fs.writeFile(second, '', { flag: 'wx', mode: 0o700 })
@@ -141,9 +146,11 @@ async function timesOf(file: string, modes: boolean): Promise<TimeCapabilities> 
   const oddMs = Date.UTC(2020, 0, 1, 0, 0, 1, 237)
   const storedMs = await stored(oddMs)
   const timeStepMs = [2_000, 1_000, 10].find((stepMs) => storedMs % stepMs === 0) ?? 1
-  // Times cannot be set at all: no time from another machine is in range.
+  // This disk did not store the time at all. Report a range of 0 to 0, so that no time from another machine is in
+  // range.
   if (Math.abs(storedMs - oddMs) > 2_000) return { timeStepMs, earliestMs: 0, latestMs: 0 }
-  // This looks like FAT. Its range cannot be tested, because drivers report cached times that they cannot store.
+  // Coarse times and no modes suggest FAT, so use FAT's known range. The range cannot be tested, because drivers report
+  // cached times that they cannot store.
   if (timeStepMs > 1 && !modes) return { ...fatTimes, timeStepMs }
   const latestMs = Math.max(await stored(exactTimes.latestMs), 2 ** 31 * 1_000 - 1_000)
   const earliestMs = Math.min(await stored(0), await stored(exactTimes.earliestMs), fatTimes.earliestMs)
