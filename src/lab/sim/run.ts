@@ -64,7 +64,7 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
   /** Runs once all peers have started, before the first operation and the first fault. */
   async prepare(): Promise<void> {}
 
-  /** Clients begin operations while faults strike. */
+  /** Runs `steps` steps of the clients at random intervals, and injects faults between them. */
   async work(steps: number): Promise<void> {
     this.observe()
     for (let step = 0; step < steps; step++) {
@@ -105,8 +105,8 @@ export abstract class Model<P extends Leaving, O extends OperationBase = Operati
   }
 
   /**
-   * Reports violations for peers that did not restart or finish leaving, and for hung calls. `mayStay` allows pending
-   * leaves.
+   * Returns a finding for each peer that did not restart or finish leaving, and for each hung call. With `mayStay`, a
+   * peer that is still leaving is not reported.
    */
   unfinished({ mayStay = false } = {}): Finding[] {
     const down = this.cluster.peers.filter((peer) => !peer.run?.program && !this.faults.gone.has(peer))

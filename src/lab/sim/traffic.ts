@@ -33,19 +33,23 @@ export interface TrafficPoint {
   bytesPerSecond: number
   /** Like `bytesPerSecond`, for the busiest member. */
   bytesPerSecondMost: number
-  /** Connections per member: the mean and the maximum. */
+  /** The mean number of connections per member. */
   lines: number
+  /** The highest number of connections of any member. */
   linesMost: number
   /** Mean keep-alive traffic of one member. */
   pingBytesPerSecond: number
-  /** The time from the first start until the members have one epoch, before the last member joins. */
+  /**
+   * The time from the first start until all members agree on the epoch. Excludes the last member, which joins later.
+   */
   joinedSeconds: number
   /** The time from the start of the last member until all members know of it. */
   lastJoinedSeconds: number
   /** The time from the first start until gossip about the joins has ended. */
   restSeconds: number
-  /** The times from the loss of a machine until half, and until all, of the other members consider it dead. */
+  /** The time from the loss of a machine until half of the other members consider it dead. */
   noticedByHalfSeconds: number
+  /** The time from that loss until all other members consider the machine dead. */
   noticedByAllSeconds: number
   /** The number of pairs in which one member considered the other suspect or dead while all were healthy. */
   falseAlarms: number

@@ -35,7 +35,7 @@ export interface BitswapDeps {
   clock: Clock
   held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
-  /** Limits the unmet wants that are kept, per peer and in total. */
+  /** Limits how many wants are remembered for blocks that we do not have, per peer and in total. */
   unmet: PeerBudget
   onSent: (peer: PeerId, bytes: number) => void
 }
@@ -239,10 +239,14 @@ export class BitswapPeer {
     }
   }
 
-  /** Dequeues the parts of the next message, within the memory budget. Waits for memory only if it has no part yet. */
+  /**
+   * Dequeues the parts of the next message, and reserves memory for their blocks. When the budget is used up, it
+   * returns the parts that it has, or waits for memory if it has none yet.
+   */
   async #nextParts(share: Share, signal: AbortSignal): Promise<Part[]> {
     const parts: Part[] = []
-    // Under an upload limit, our own wants and the peer's cancellations should not wait long behind a message.
+    // Under an upload limit, end the message after about one second of traffic. A longer one would delay our own wants,
+    // and the peer could not cancel the blocks in it.
     const messageBytes = Math.min(messageBytesMax, this.#deps.upload.bytesPerSecond)
     let sizeBytes = 0
     const add = (part: Part) => {

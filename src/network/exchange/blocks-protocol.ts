@@ -40,7 +40,8 @@ export function encodeQuestion(question: Question, cids: CID[]): Uint8Array {
 
 /**
  * Decodes a frame without its length prefix. CIDs are decoded lazily, so that pending ones take no more memory than on
- * the wire. Throws PEER_BROKEN for a malformed request; for bad CIDs, only during iteration.
+ * the wire. Throws PEER_BROKEN for an unknown kind of request. Iterating over `cids` throws the same error for a
+ * malformed CID, or if there are too many.
  */
 export function decodeQuestion(frame: Uint8Array): { question: Question; cids: Iterable<CID> } {
   const question = (Object.keys(kinds) as Question[]).find((name) => kinds[name] === frame[0])

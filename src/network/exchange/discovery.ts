@@ -41,7 +41,10 @@ export class Discovery {
   readonly #deps: DiscoveryDeps
   /** Peers that a hint or a search named, as opposed to members that are asked on the off chance. */
   readonly #named = new Set<PeerId>()
-  /** Block lookups. An unsuccessful one keeps its slot until the next search for the root, which limits their rate. */
+  /**
+   * The searches for single blocks. One that ends without locating its block stays here until the next search for the
+   * root. It still counts toward `blockLookupsMax`, which limits the rate of lookups.
+   */
   readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
   #lookupCount = 0
   readonly #hurry = new AbortController()
@@ -84,7 +87,10 @@ export class Discovery {
     this.#hurry.abort()
   }
 
-  /** Looks for peers that have the blocks that all current suppliers lack. */
+  /**
+   * Looks for peers that have the `lacked` blocks, which all current suppliers lack. Members become candidates, and a
+   * few of the blocks are looked up. Also stops the lookups of blocks that have been located since.
+   */
   widen(lacked: readonly Want[]): void {
     const { self, root, wants, members, onFound } = this.#deps
     for (const [want, { stop }] of this.#lookups) {

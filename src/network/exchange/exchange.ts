@@ -49,7 +49,7 @@ export interface ExchangeDeps {
   members?: () => readonly PeerInfo[]
   /** Returns false while connected peers would not answer this peer. For example, members do not answer a hub. */
   asksConnected?: () => boolean
-  /** True for a storage machine. It is served only encrypted blocks, and asked for no others. */
+  /** True for a storage machine. Such a machine is sent, and asked for, only encrypted blocks. */
   isBlind?: (peer: PeerId) => boolean
   clock: Clock
   log: Log
@@ -58,8 +58,9 @@ export interface ExchangeDeps {
 export interface ExchangeOptions {
   /** Bytes per second for all background fetches together; undefined is no limit. */
   backgroundRate?: number | undefined
-  /** Bytes per second for all block traffic in each direction; 0 or undefined is no limit. */
+  /** Bytes per second for all outgoing block traffic; 0 or undefined is no limit. */
   uploadRate?: number | undefined
+  /** Bytes per second for all incoming block traffic; 0 or undefined is no limit. */
   downloadRate?: number | undefined
 }
 
@@ -133,8 +134,8 @@ export class Exchange implements Fetcher, AsyncDisposable {
         // Under a download limit, requests must go through a session, which paces them.
         mayAsk: (peer, cid) => !isSealed(cid) && this.#mayAskConnected(peer, cid) && !deps.pacing.isDownloadLimited,
         connect: (peer, events) => {
-          // Use only peers that `askConnected` would ask. The oldest connections come first, so a peer stays within the
-          // first `askedPeersMax` while its stream is open.
+          // Use only peers that `askConnected` would ask. One check is enough: the oldest connections are listed first,
+          // so a peer stays within the first `askedPeersMax` while its stream is open.
           const asked = deps.network.connected().slice(0, exchangeLimits.askedPeersMax)
           const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
           return found && this.#connect(found, events, {})
@@ -231,7 +232,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
 
   async #ask(peer: Connected, cid: CID, signal: AbortSignal): Promise<boolean> {
     const { network } = this.#deps
-    // Just after connecting, a peer's protocols are not known yet.
+    // Just after connecting, a peer's protocols are not known yet, so try the block protocol.
     if (peer.protocols.includes(blocksProtocol) || peer.protocols.length === 0)
       return await askHave(await network.open(peer.peer, [blocksProtocol], { signal }), cid, { signal })
     if (peer.protocols.includes(bitswapProtocol)) return await this.#bitswap.askHave(peer.peer, cid, { signal })

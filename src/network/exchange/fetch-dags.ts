@@ -43,7 +43,8 @@ export async function fetchDags(deps: DagsDeps, roots: readonly CID[], options: 
       if (block) take(cid, block)
       if (open === 0 || cid.code !== codecs.raw || active === limits.fetchFrontierMax / 2) moved.resolve()
     }
-    // An unavailable block is still awaited, but frees its slot so that the rest of the DAG can be fetched.
+    // Keep waiting for an unavailable block, but stop counting it as active, so that the rest of the DAG can be
+    // fetched. At most `unavailableMax` blocks are treated this way.
     const setAside = () => {
       if (state !== 'active' || open - active >= exchangeLimits.unavailableMax) return
       state = 'unavailable'

@@ -50,7 +50,10 @@ export interface SessionDeps extends Omit<SearchContext, 'root' | 'wants' | 'sig
 const checkEveryMs = 1_000
 /** After this long without progress, the fetch reports that it is waiting. */
 const quietMs = 2_000
-/** The most blocks that an idle supplier is asked for while a busy one owes them. More would mostly arrive twice. */
+/**
+ * The most blocks to request from an idle supplier although a busy one has already been asked for them. Any more would
+ * mostly arrive twice.
+ */
 const stealBlocks = 2
 
 export class Session implements FetchSession {
@@ -214,7 +217,8 @@ export class Session implements FetchSession {
     this.#dispatch()
   }
 
-  // Schedules requests for the queued wants. They arrive in bursts, so a microtask sends one request per supplier.
+  // Schedules requests for the queued wants. Wants are added in bursts, so sending is deferred to a microtask, which
+  // combines a burst into one request per supplier.
   #dispatch(): void {
     if (this.#dispatching) return
     this.#dispatching = true
@@ -233,8 +237,8 @@ export class Session implements FetchSession {
     if (this.#suppliers.isSilent(window)) return
     const { peer } = window.supplier
     if (this.#wants.owedBy(peer) === 0) window.lastAnswerMs = this.#deps.clock.monotonicMs()
-    // A download limit needs exact sizes: an estimate can be off by a factor of 1,000, and requested blocks arrive at
-    // the full speed of the link.
+    // Under a download limit, ask for a block's size before requesting it. An estimate can be off by a factor of 1,000,
+    // and requested blocks arrive at the full speed of the link.
     const { isDownloadLimited } = this.#deps.pacing
     this.#wants.needsSizes = isDownloadLimited
     if (isDownloadLimited) this.#suppliers.track(window)
@@ -266,11 +270,12 @@ export class Session implements FetchSession {
     // While other suppliers deliver, a block requested only from silent ones counts as not requested.
     const windows = isTotal ? [] : this.#suppliers.lines.filter((window) => this.#suppliers.isSilent(window))
     const silent = new Set(windows.map(({ supplier }) => supplier.peer))
-    // Under a download limit, a second copy of a block that is arriving would only take its bandwidth.
+    // Under a download limit, do not duplicate requests while data is arriving. The second copy of a block would only
+    // take bandwidth from the first.
     const isLimited = this.#deps.pacing.isDownloadLimited && !isTotal
-    // Background fetches wait before they steal. A repair consists of many short fetches, and would otherwise receive
-    // the last blocks of each twice. A supplier that is often late waits too, or a series of files from equally fast
-    // suppliers would cause the same waste.
+    // A background fetch duplicates requests only once no block has arrived for `askMoreMs`. A repair consists of many
+    // short fetches, and would otherwise receive the last blocks of each twice. The same delay applies to a supplier
+    // that is often late, or a series of files from equally fast suppliers would cause the same waste.
     const mayWait = (this.#options.background || idle.isOftenLate) && withoutBlockMs < exchangeLimits.askMoreMs
     const few = isLimited || mayWait ? 0 : Math.min(stealBlocks, most)
     return this.#wants.steal(idle.supplier.peer, { most, few, moreAskers, silent })

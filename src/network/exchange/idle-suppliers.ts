@@ -18,8 +18,8 @@ export class IdleSuppliers implements Disposable {
   #isClosed = false
 
   /**
-   * `isAwaited` returns true while another stream to the peer waits for a slot. No further stream to that peer is kept
-   * idle then.
+   * `isAwaited` tells whether a new stream to the peer is waiting because too many are open. While one is waiting, a
+   * finished fetch's stream to that peer is closed instead of kept.
    */
   constructor(clock: Clock, isAwaited: (peer: PeerId) => boolean) {
     this.#clock = clock

@@ -33,8 +33,9 @@ export class LastSupplier implements AsyncDisposable {
   }
 
   /**
-   * Records a read that needed a search. Only small single-block reads extend a series: a large block needs a session,
-   * which paces it and keeps waiting while bytes arrive.
+   * Records a read that needed a search, and opens the shared stream once the series is long enough. Only small
+   * single-block reads extend a series: a large block needs a session, which paces it and keeps waiting while bytes
+   * arrive.
    */
   searched({ blocks, bytes, sources }: FetchReport): void {
     const [peer] = Object.keys(sources) as PeerId[]
@@ -115,7 +116,7 @@ class SharedStream {
     const events: SupplierEvents = { onAnswer: (cid, bytes) => this.#answered(cid, bytes), onGone: end }
     Promise.resolve(connect(this.peer, events)).then((supplier) => {
       this.#supplier = supplier
-      // A supplier without `query` uses Bitswap, whose answers are unordered.
+      // A supplier without `query` uses Bitswap, whose answers can arrive in any order, so it cannot be used here.
       if (this.#hasEnded || !supplier?.query) return end()
       this.#setTimer()
       this.#send()

@@ -11,7 +11,7 @@ export const exchangeLimits = {
   suppliersMax: 64,
   /** Concurrent fetches that share received blocks with each other. Each block costs a lookup in every such fetch. */
   siblingsMax: 64,
-  /** Streams that are kept for the next fetch: half of what one peer accepts. */
+  /** The most idle streams kept open for later fetches. It is half of `blocksStreamsMax`, which one peer accepts. */
   idleStreamsMax: 32,
   /** How long an idle stream is kept: longer than the pause between a program's automatic saves. */
   idleStreamMs: 30_000,
@@ -20,7 +20,7 @@ export const exchangeLimits = {
   /** Consecutive small reads from one peer after which it is asked directly, without a search. */
   guessAfterReads: 4,
   smallReadBytesMax: 64 * 1024,
-  /** Bytes of small reads that may await their commit to the cache. Beyond this, the reads wait too. */
+  /** Bytes of small reads that may be waiting to be committed to the cache. Beyond this, reads wait for the commit. */
   uncachedBytesMax: 8 * 1024 * 1024,
   /**
    * The length of a "run": consecutive wanted blocks that are assumed to be stored on the same peers. Querying a
@@ -67,8 +67,8 @@ export const exchangeLimits = {
    */
   readAheadBytesPerSecondMin: 8 * 1024 * 1024,
   /**
-   * How many of a request's first small blocks the sender verifies too. That suffices to detect its corrupt blocks,
-   * since a retried fetch asks for them first.
+   * How many small blocks at the start of a request the sender verifies, in addition to the receiver. That is enough
+   * for the sender to discover its corrupt blocks, since a retried fetch asks for them first.
    */
   checkedBlocksMax: 4,
   /** The longest CID accepted in a Bitswap message: an identity CID's data plus its prefix. */
@@ -102,8 +102,8 @@ export const exchangeLimits = {
   /** Connected peers that are asked whether they have a block. */
   askedPeersMax: 32,
   /**
-   * Peers that one fetch uses or dials at a time, including silent ones but not those that have lacked a block. As many
-   * as one search returns.
+   * The most peers that one fetch uses or dials at a time. Silent suppliers count, but suppliers that have lacked a
+   * block do not. The value is the number of providers that one search returns.
    */
   fetchPeersTriedMax: 20,
   /** Background fetches get 1/n of the rate of running foreground fetches, which slows those by about a tenth. */
@@ -118,7 +118,7 @@ export const exchangeLimits = {
    * While no supplier sends any bytes, the number of extra suppliers asked for a block about doubles at this interval.
    */
   askMoreMs: 500,
-  /** While no complete block arrives, the number of suppliers that may be asked for one grows by 1 at this interval. */
+  /** While no complete block arrives, each such interval allows one more supplier to be asked for the same block. */
   takeOverMs: 2_500,
   /** Foreground fetches that have received nothing for this long no longer slow down background fetches. */
   foregroundQuietMs: 1_000,

@@ -23,7 +23,8 @@ export async function readLocalBlock(
     return await store.get(cid, { signal, isPassing })
   } catch (error) {
     signal?.throwIfAborted()
-    // NOT_FOUND may mean that the block is not flushed yet, so flush and retry. A corrupt or lost block is fetched.
+    // NOT_FOUND may mean that the block is not flushed yet, so flush and retry. After any other error, treat the block
+    // as missing, so that it is fetched.
     if (codeOf(error) !== 'NOT_FOUND') return undefined
     await writer.flush({ signal })
     return await store.get(cid, { signal }).catch(() => undefined)

@@ -28,9 +28,9 @@ export class Run<W> {
   added = 0
   isUrgent = false
   isMixed = false
-  /** Suppliers that have one of its blocks. */
+  /** Suppliers that have at least one block of the run. */
   likely: PeerSet = 0n
-  /** Suppliers that lack one of its blocks. */
+  /** Suppliers that lack at least one block of the run. */
   unlikely: PeerSet = 0n
   sampled: PeerSet = 0n
 }
@@ -169,7 +169,7 @@ export class SupplierLocations<W extends Locatable> {
     return wants
   }
 
-  /** The want that a supplier's next answer to a query is about. */
+  /** Removes the supplier's oldest pending query, which it has just answered, and returns the query's want. */
   answered(peer: PeerSet): W | undefined {
     return this.#tracked.get(peer)?.pending.shift()
   }
@@ -197,13 +197,13 @@ export class SupplierLocations<W extends Locatable> {
     if (run.likely & peer || (suppliers & ~run.unlikely) === 0n) this.#mix(run)
   }
 
-  /** Marks as mixed the runs that none of these suppliers can have in full. */
+  /** Marks a run as mixed if each of these suppliers lacks one of its blocks. Does nothing without suppliers. */
   mixStranded(suppliers: PeerSet): void {
     if (suppliers === 0n) return
     for (const run of this.#runs) if ((suppliers & ~run.unlikely) === 0n) this.#mix(run)
   }
 
-  /** Forgets which suppliers have or lack a block, except that `stillMissing` lack it. */
+  /** Forgets which suppliers have or lack a block. Only the suppliers in `stillMissing` remain marked as lacking it. */
   reset(want: W, stillMissing: PeerSet): void {
     const { run } = want
     Object.assign(want, { missingAt: stillMissing, heldAt: 0n, queriedAt: 0n })

@@ -13,7 +13,7 @@ import type { Throttle } from './throttle.ts'
 
 /** The minimum wait for the bucket to refill, so that blocks are requested in batches. */
 const paceEveryMs = 50
-/** The bucket's capacity, as time at its rate. */
+/** The bucket's capacity: it holds at most the bytes that it gains in this time. */
 const saveMs = 1_000
 /** How often a wait is recomputed while the rate depends on foreground fetches. */
 const reviewMs = 250
@@ -155,7 +155,8 @@ export class Pacing {
     const bytesPerSecond = this.#fillBackground()
     const nowMs = this.#clock.monotonicMs()
     const untilPaidMs = Math.max(0, (-this.#bucket.bytes / bytesPerSecond) * 1_000) + paceEveryMs
-    // A rate derived from foreground fetches can change at any moment; the configured rate does not.
+    // A rate that is derived from foreground fetches can change at any moment, so check again within `reviewMs`. At the
+    // configured rate, wait until the bucket is no longer overdrawn.
     const waitMs = bytesPerSecond === this.#backgroundRate ? untilPaidMs : Math.min(untilPaidMs, reviewMs)
     const dueMs = nowMs + (this.#download.isLimited ? paceEveryMs : waitMs)
     if (this.#timer && this.#timer.dueMs <= dueMs) return
@@ -216,8 +217,8 @@ export class Pace {
   }
 
   /**
-   * Corrects a charge by an answer's actual minus estimated size. The download bucket gets only refunds, because excess
-   * bytes have already been delayed by the throttle.
+   * Corrects a charge once the answer has arrived. `bytes` is the actual size minus the estimate. The download bucket
+   * is corrected only if the estimate was too high, because the throttle has already delayed any excess bytes.
    */
   correct(bytes: number): void {
     if (this.isBackground) this.#pacing.spendBackground(bytes)
@@ -225,7 +226,8 @@ export class Pace {
   }
 
   /**
-   * Refunds canceled requests. Their bytes may be on the wire already, so they still count toward the download limit.
+   * Refunds canceled requests to the background bucket. The download bucket gets no refund, since the bytes may be on
+   * the wire already.
    */
   withdraw(bytes: number): void {
     if (this.isBackground) this.#pacing.spendBackground(-bytes)

@@ -73,7 +73,10 @@ export class Providers {
     this.#failed.clear()
   }
 
-  /** Dials queued providers while there are too few suppliers. A slow dial does not count as a supplier. */
+  /**
+   * Dials queued providers while there are too few suppliers. A dial in progress counts as a useful supplier only
+   * during its first `firstAnswerMs`.
+   */
   dialMore(): void {
     if (this.#waiting.size === 0) return
     const suppliers = this.#deps.suppliers()

@@ -79,7 +79,7 @@ export class Siblings {
     return false
   }
 
-  /** If a fetch other than `to` has just stored the block: that fetch's unflushed blocks, and the block's sender. */
+  /** Finds a fetch other than `to` that has just stored the block. Returns its `Unflushed` and the block's sender. */
   keeperOf(cid: CID, to: Sibling): Kept | undefined {
     if (this.#all.size === Number(this.#all.has(to))) return undefined
     const key = keyOfBlock(cid)

@@ -8,14 +8,17 @@ import type { Supplier } from './supplier.ts'
 
 const firstWindowBytes = 2 * 1024 * 1024
 const firstGuessBytes = 256 * 1024
-/** A block is late if another supplier sent it first. `most` are tolerated, and `offsetBy` timely blocks cancel one. */
+/**
+ * A supplier's block is late if another supplier sent it first. With more than `most` late blocks, the supplier counts
+ * as often late. Every `offsetBy` blocks that it sends first reduce its count by one.
+ */
 const lateBlocks = { most: 2, offsetBy: 50 }
 
 export class SupplierWindow {
   readonly supplier: Supplier
   /** Monotonic time of the last answer or substantial part of one, or of the first request after a pause. */
   lastAnswerMs: number
-  /** True once the supplier has lacked a block. It then does not keep other providers from being dialed. */
+  /** True once the supplier has lacked a block. It then no longer counts toward `fetchPeersMax`, so more are dialed. */
   lacks = false
   #partBytes = 0
   /** True once the supplier has delivered a block or a substantial part of one. */
@@ -89,7 +92,10 @@ export class SupplierWindow {
     return guessedBytes
   }
 
-  /** Counts received bytes. Returns true once per `stallBytes`, so that a slow link is not mistaken for a stall. */
+  /**
+   * Counts received bytes. Returns true each time another `stallBytes` have arrived. That counts as progress, so that a
+   * slow link is not mistaken for a stall.
+   */
   progressed(bytes: number): boolean {
     this.#partBytes += bytes
     if (this.#partBytes < limits.stallBytes) return false

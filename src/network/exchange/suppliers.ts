@@ -35,7 +35,10 @@ export class Suppliers {
   #lost: string | undefined
   /** Some supplier has lacked a block, so the content may be spread over several peers. */
   #hasMissed = false
-  /** True once the first search for the root has ended, or was running at a `tick`. */
+  /**
+   * True once the first search for the root has ended, or a `tick` has found it still running. Until then, the search
+   * is not widened to other blocks and members.
+   */
   #hasSearched = false
   #isSearching = false
   readonly #tried = new Set<PeerId>()
@@ -112,8 +115,8 @@ export class Suppliers {
 
   /** A supplier has answered that it lacks a block. */
   missed(window: SupplierWindow, cid: CID): void {
-    // Query all suppliers that have not delivered yet. Trying a block on one after another would cost a round trip
-    // each.
+    // At the first miss, start asking each supplier that has not delivered yet which blocks it has. Requesting a block
+    // from one supplier after another would cost a round trip each.
     if (!this.#hasMissed) for (const other of this.lines) if (!other.hasDelivered) this.track(other)
     this.#hasMissed = true
     if (!window.lacks) {
@@ -219,8 +222,8 @@ export class Suppliers {
   }
 
   /**
-   * Makes room for waiting providers, dropping first the suppliers that never delivered. A later search may add them
-   * again.
+   * Drops idle suppliers that have lacked a block, to make room for waiting providers. Suppliers that never delivered
+   * go first. A later search may add them again.
    */
   #retireIdle(): void {
     const idle = this.lines.filter((window) => window.lacks && this.#deps.wants.owedBy(window.supplier.peer) === 0)
@@ -232,7 +235,8 @@ export class Suppliers {
     const { wants, silence } = this.#deps
     if (wants.size === 0) return false
     if (this.size === 0) return !this.#providers.isDialing
-    // The current suppliers may all be stalling, and a better provider may have appeared.
+    // Search again if no block has arrived for a while: all suppliers may be stalling, and a better provider may have
+    // appeared.
     if (silence.withoutBlockMs > searchAgainMostMs) return true
     return wants.lackedBy(this.#windows.keys()).length > 0
   }

@@ -90,7 +90,7 @@ export class Throttle {
     const nowMs = this.#clock.monotonicMs()
     for (const request of this.#requests) {
       const costMs = (request.bytes * 1_000) / this.#bytesPerSecond
-      // A timer that fires late, as after a suspend, earns no more than a burst.
+      // If the timer fires late, as after a suspend, credit at most `burstMs` of the unused time.
       const dueMs = Math.max(this.#busyUntilMs + costMs, nowMs - exchangeLimits.burstMs)
       if (dueMs > nowMs) {
         this.#cancelTimer = this.#clock.timer(Math.ceil(dueMs - nowMs), () => this.#serve())

@@ -118,7 +118,8 @@ class ThrottledChannel implements Channel {
     }
   }
 
-  // Updates the throttle's backlog. A broken stream may never be read to its end, so it must not hold back requests.
+  // Updates this stream's part of the throttle's backlog. A broken stream counts as zero: it may never be read to its
+  // end, and its bytes would hold back requests forever.
   readonly #report = (): void => {
     const bytes = this.gone.aborted ? 0 : (this.#backlog?.bytes ?? 0)
     this.#throttles.download.backlogBytes += bytes - this.#reportedBytes

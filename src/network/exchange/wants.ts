@@ -10,7 +10,10 @@ import { keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { holders, type Locatable, type PeerSet, SupplierLocations } from './locations.ts'
 
-/** A block that the fetch needs. There are thousands and few are ever corrupt, so they share one empty `wrongAt`. */
+/**
+ * A block that the fetch needs. To save memory, all wants share one empty `wrongAt` map until they get a corrupt copy:
+ * there are thousands of wants, and corruption is rare.
+ */
 export interface Want extends Locatable {
   /** Suppliers that have been asked and have not answered. */
   askedOf: readonly PeerId[]
@@ -133,7 +136,8 @@ export class Wants {
   }
 
   /**
-   * Up to `most` wants for a supplier, which count as asked from now on. `mostBytes` applies to those of known size.
+   * Assigns up to `most` queued wants to a supplier, and records them as outstanding there. For a tracked supplier, it
+   * also stops once the known sizes of the assigned blocks reach `mostBytes`.
    */
   assign(peer: PeerId, most: number, mostBytes = Number.POSITIVE_INFINITY): CID[] {
     const bit = this.#bit(peer)
@@ -209,7 +213,10 @@ export class Wants {
     this.#requeue(want, peer)
   }
 
-  /** Records that a supplier sent a corrupt block. Only this block is affected, since its others may be intact. */
+  /**
+   * Records that a supplier sent a corrupt block. It is ruled out for this block only, since its other blocks may be
+   * intact.
+   */
   wrong(peer: PeerId, cid: CID, reason: string): void {
     const want = this.get(cid)
     if (want) want.wrongAt = new Map(want.wrongAt).set(peer, reason)
@@ -260,13 +267,13 @@ export class Wants {
     return want !== undefined && (this.#suppliers & ~want.missingAt) === 0n
   }
 
-  /** A test for wants that one of these suppliers is likely to have. */
+  /** Returns a predicate: whether one of these suppliers is likely to have a given want's block. */
   heldBy(peers: Iterable<PeerId>): (want: Want) => boolean {
     const set = this.#setOf(peers)
     return (want) => holders(want, set) !== 0n
   }
 
-  /** A test for peers that are known to lack all of these wants. */
+  /** Returns a predicate: whether a given peer is known to lack the blocks of all these wants. */
   lacksAll(wants: readonly Want[]): (peer: PeerId) => boolean {
     const common = wants.reduce((peers, { missingAt }) => peers & missingAt, -1n)
     return (peer) => (common & (this.#bits.get(peer) ?? 0n)) !== 0n

@@ -6,8 +6,8 @@ import { times } from '../../core/times.ts'
 import { memberTimes } from './limits.ts'
 
 /**
- * `behind` is a first late tick: answers may be queued behind the timer, and must be read before any deadline expires.
- * It never occurs twice in a row, or a busy peer would never detect a failure.
+ * `behind` is a late tick at which no deadline may expire, because answers may have arrived during the delay and must
+ * be read first. If the next tick is late too, it is `late` instead, or a busy peer would never detect a failure.
  */
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
@@ -55,7 +55,7 @@ export class AwakeTime {
     return isBehind ? 'behind' : isLate ? 'late' : 'punctual'
   }
 
-  /** Sets the time of the next tick, given in awake time. */
+  /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */
   schedule(dueMs: number): void {
     if (!this.#isBehind) this.#dueMs = dueMs + this.#missedMs
   }

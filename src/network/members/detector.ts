@@ -25,7 +25,8 @@ interface Watched {
   incarnation: number
   liveness: Liveness
   /**
-   * The highest incarnation (the counter in a member's claims) that was suspected. Below `incarnation` once refuted.
+   * The highest incarnation (the counter in a member's claims) that was suspected, or -1. The suspicion is refuted once
+   * `incarnation` is greater than this.
    */
   doubted: number
   accusers: Set<PeerId>
@@ -40,8 +41,9 @@ interface Probe {
   isDialing: boolean
   isUnreachable: boolean
   helpers: number
-  /** `nacks` counts helpers that could not reach the member either, and `silences` helpers that did not answer. */
+  /** The number of helpers that answered that they could not reach the member either. */
   nacks: number
+  /** The number of helpers that did not answer. */
   silences: number
 }
 
@@ -330,17 +332,18 @@ export class Detector {
   #onOpinion(opinion: Opinion): void {
     const { peer, incarnation, liveness, from } = opinion
     if (peer === this.#self) {
-      // Only a suspicion of our current incarnation needs refuting. A higher incarnation is either forged, or dates
-      // from before our disk was lost, which member-list.ts handles when the signed claim arrives.
+      // Refute only a suspicion of our current incarnation. A higher incarnation is either forged, or dates from before
+      // our disk was lost. member-list.ts handles the second case when our old signed claim arrives.
       if (incarnation !== this.#incarnation) return
-      // The suspicion may be justified, so it lowers local health, but only once per incarnation.
+      // We may really have been slow, so raise the local health multiplier, but only once per incarnation.
       if (incarnation > this.#doubted) this.#worsen(1)
       this.#doubted = Math.max(this.#doubted, incarnation)
       this.#actions.push({ kind: 'refute', incarnation })
       return
     }
     const watched = this.#watched.get(peer)
-    // Opinions are unsigned, and one about an incarnation that the member never claimed could not be refuted.
+    // Accept an opinion only about the member's current incarnation. Opinions are unsigned, and the member could not
+    // refute one about an incarnation that it never claimed.
     if (!watched || incarnation !== watched.incarnation || watched.liveness === 'dead') return
     if (from === this.#self || this.#isInGrace) return
     const wasHeard = this.#nowMs - watched.heardMs < 2 * memberTimes.probeEveryMs

@@ -14,7 +14,10 @@ export class Duplicates {
   #outbidAtMs: number[] = []
   #duplicate: { place: string; untilMs: number } | undefined
 
-  /** Records an unknown claim with our key. `claims`: it should be outbid. `isNews`: it reveals a new duplicate. */
+  /**
+   * Records an unknown claim signed with our key. In the result, `claims` is true if the caller should outbid it, and
+   * `isNews` is true if a duplicate has just been detected.
+   */
   noteUnknownClaim(claim: Claim, nowMs: number): { claims: boolean; isNews: boolean } {
     this.#outbidAtMs = this.#outbidAtMs.filter((ms) => nowMs - ms < memberTimes.outbidWithinMs)
     if (this.#outbidAtMs.length >= memberLimits.outbidsMax) return { claims: false, isNews: false }
@@ -23,7 +26,7 @@ export class Duplicates {
     const isNews = this.duplicate(nowMs) === undefined
     const place = `zone '${claim.zone}', ${claim.addresses[0] ?? 'no address'}`
     this.#duplicate = { place, untilMs: nowMs + 2 * memberTimes.outbidWithinMs }
-    // Outbid one last time, so that the duplicate reaches the threshold too.
+    // Outbid one last time, so that the other machine also sees `outbidsMax` unknown claims and warns its user.
     return { claims: true, isNews }
   }
 

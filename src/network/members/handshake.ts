@@ -34,7 +34,10 @@ export interface HandshakeDeps {
   neighbours: () => ReadonlySet<PeerId>
   /** A peer has proven itself just now. */
   onProven: (peer: PeerId) => void
-  /** A member cannot connect because it has a different secret. Not called for it again until it has connected. */
+  /**
+   * Called when a member refuses a dial because it has a different secret. It is not called again for that member until
+   * a connection to it has succeeded.
+   */
   onOtherSecret: (peer: PeerId) => void
   /** Exchanges entries with a peer, so that both have the same member list. */
   reconcile: (peer: PeerId, options: Abortable) => Promise<void>

@@ -6,12 +6,15 @@ const MiB = 1024 ** 2
 
 export const memberLimits = {
   /**
-   * How many unknown claims signed with its own key a peer supersedes before it concludes that a duplicate of it runs.
+   * How many unknown claims signed with its own key a peer outbids (see duplicates.ts) before it concludes that another
+   * machine runs with its identity.
    */
   outbidsMax: 3,
-  /** Addresses that a member claims: some on each of its networks. */
+  /** The most addresses in a member's claim: enough for a few on each of its networks. */
   claimAddressesMax: 8,
-  /** A signed claim: enough for the maximum number of the longest addresses, and the other fields. */
+  /**
+   * The maximum size of a signed claim. It fits `claimAddressesMax` addresses of maximum length, and the other fields.
+   */
   claimBytesMax: 4 * KiB,
   /** Member list entries sent in one exchange, well below the size limit of a call. The rest follow in the next one. */
   exchangeBytesMax: 1 * MiB,
@@ -38,7 +41,7 @@ export const memberLimits = {
   probeHelpers: 3,
   /** Concurrent indirect probes that this peer runs for other members. */
   probesForOthersMax: 32,
-  /** Other members that share a suspicion and so shorten it: Lifeguard's K. */
+  /** The most confirmations by other members that shorten a suspicion's timeout: Lifeguard's K. */
   confirmationsMax: 3,
   /** The maximum of the health multiplier, by which an unhealthy peer lengthens its probe periods: Lifeguard's S. */
   healthWorst: 8,
@@ -51,7 +54,10 @@ export const memberLimits = {
   rumoursMax: 128,
   /** How often an update is sent, for each doubling of the number of members: SWIM's lambda. */
   rumourRounds: 3,
-  /** The version of December 2026 accepts only two proofs, so further ones are sent in a separate field. */
+  /**
+   * The bytes of membership proofs in a handshake's first proof field. The version of December 2026 accepts only two
+   * proofs there, so further ones are sent in a separate field.
+   */
   proofsBytesFirst: 2 * limits.proofBytes,
 } as const
 

@@ -137,7 +137,10 @@ export class MemberList {
     return this.#entries.get(peer)?.kind === 'forgotten' || this.#deps.admissions?.standingOf(peer) === 'forgotten'
   }
 
-  /** Whether a peer's claim counts. Our own counts until we are forgotten, so that we can be admitted again. */
+  /**
+   * Whether a peer's claim counts. Without roles, every claim does. With roles, another peer must have a role. Our own
+   * claim counts even without a role, so that we can be admitted again, unless we have been forgotten.
+   */
   isAdmitted(peer: PeerId): boolean {
     const { admissions, signer } = this.#deps
     if (!admissions?.hasRoles) return true
@@ -313,7 +316,7 @@ export class MemberList {
   /** Handles an unknown claim signed with our key: our disk was lost or restored, or a copy of it is in use. */
   #onUnknownOwnClaim(claim: Claim): void {
     const { clock, log } = this.#deps
-    // A claim that is already being outbid may arrive again.
+    // Ignore a claim that is already being outbid, since it may arrive more than once.
     if (claim.incarnation <= this.#outbidding) return
     const { claims, isNews } = this.#duplicates.noteUnknownClaim(claim, clock.monotonicMs())
     if (isNews) this.#reportDuplicate()

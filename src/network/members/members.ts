@@ -390,8 +390,8 @@ export class Members implements Membership, AsyncDisposable {
 
   #otherSecret(peer: PeerId, isMet: boolean): Trouble {
     const { admissions } = this.#deps
-    // A forgotten machine has no role any more, and may have been a friend's storage machine. So the advice has the
-    // placeholder ROLE, and does not suggest a role.
+    // A forgotten machine has no role any more. The advice then shows the placeholder ROLE instead of suggesting a
+    // role, since the machine may have been a friend's storage machine.
     return otherSecret(peer, { isMet, role: admissions && (admissions.roleOf(isMet ? peer : this.self) ?? 'ROLE') })
   }
 }

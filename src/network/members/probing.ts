@@ -163,7 +163,8 @@ export class Probing implements Worker {
   #feed(event: DetectorEvent): void {
     const dueMs = this.#detector.dueMs
     for (const action of this.#detector.on(event, this.#deps.clock.monotonicMs())) this.#do(action)
-    // A tick comes from `step`, which returns the new due time itself.
+    // Wake the worker if the next tick is now due sooner. A tick needs no wake-up: it comes from `step`, which returns
+    // the new due time itself.
     if (event.kind !== 'tick' && this.#detector.dueMs < dueMs) this.#wake()
   }
 

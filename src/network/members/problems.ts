@@ -4,8 +4,8 @@ import type { Trouble } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 
 /**
- * The problem that `peer` has a different cluster secret. `isMet` means that this peer is connected to other members,
- * so the outdated secret is that of `peer`.
+ * The problem that `peer` has a different cluster secret. `isMet` means that this machine is connected to other
+ * members, so it is `peer` that has the outdated secret.
  */
 export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; role: string | undefined }): Trouble {
   if (isMet)

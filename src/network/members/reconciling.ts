@@ -68,7 +68,7 @@ export class Reconciling implements Worker {
     this.#deps.log.debug(`could not compare member lists with ${peer}: ${sentenceOf(error)}`)
   }
 
-  /** Compares with one member, both ways. */
+  /** Compares member lists with one member. If they differ, each side receives the entries that it lacks. */
   async with(peer: PeerId, options: Abortable): Promise<void> {
     const { memberList } = this.#deps
     const calls = this.#deps.calls()

@@ -101,8 +101,8 @@ export function ipOfAddress(address: Multiaddr): string | undefined {
 }
 
 /**
- * The site that an address belongs to, for limits: an IPv4 address, a name, or the /48 of an IPv6 one, which is the
- * largest block that providers usually assign to one customer. For a relayed address it is the relay's.
+ * The site that an address belongs to, for per-site limits: its IPv4 address, its host name, or its IPv6 /48 prefix
+ * (the largest block that providers usually assign to one customer). A relayed address belongs to the relay's site.
  */
 export function siteOf(address: Multiaddr): string {
   const ip = address.getComponents()[0]?.value ?? ''

@@ -174,7 +174,7 @@ export class StreamChannel implements Channel {
   #send(pieces: Uint8Array[]): void {
     if (this.#broken) throw this.#broken
     try {
-      // One list, so that a small header travels in the same frame as what follows it.
+      // Send the pieces as one list, so that a small header travels in the same frame as the data after it.
       this.#stream.send(new Uint8ArrayList(...pieces))
     } catch (error) {
       throw this.#broken ?? broken(error)
@@ -230,7 +230,7 @@ export class StreamChannel implements Channel {
     const taken = this.#unread
     this.#unread = []
     this.#unreadBytes = 0
-    // More may come while the caller works on what it took.
+    // Resume now, so that more data can arrive while the caller processes these pieces.
     this.#resume()
     return taken
   }

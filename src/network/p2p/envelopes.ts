@@ -14,7 +14,7 @@ import { libp2pPeerId } from './peer-id.ts'
 
 const info = new TextEncoder().encode('potluck envelope 1')
 
-/** Only sealing uses `random`. Throws IDENTITY_INVALID. */
+/** Creates the `Envelopes` of an identity. `random` is used only for encrypting. Throws IDENTITY_INVALID. */
 export function envelopesOf(identity: Uint8Array, random: Random): Envelopes {
   const seed = privateKeyOf(identity).raw.subarray(0, 32)
   let own: X25519KeyPair | undefined

@@ -58,7 +58,7 @@ const notAboutPeer = new Set([...Object.values(plainReasons), 'no answer in time
 // libp2p's upgrader keeps only the message of a handshake error, so this has to match on the text.
 function dialReason(error: unknown): string {
   const { name = '', message = '' } = error as Error
-  // The code of a failed query is about the DNS server, and not about the peer.
+  // Report a failed DNS query as a failed lookup. Its error code describes the DNS server, not the peer.
   if ((error as NodeJS.ErrnoException).syscall === 'queryTxt' && codeOf(error) !== 'ENOTFOUND')
     return plainReasons.EAI_AGAIN!
   if (/could not negotiate|not admitted/.test(message)) return otherNetworkReason

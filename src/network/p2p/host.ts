@@ -276,13 +276,16 @@ function statusOf({
     dhtServers: dht.size(),
     relaying: reachable.relaying(),
     unreached: autoDialer.unreached(),
-    // The open network has no secret, and busy peers there hang up too.
+    // Report no refusals in the open network. It has no secret, and a peer that hangs up there may just be busy.
     refusing: isOpen ? [] : autoDialer.refusing(),
     clocksAheadMs: reachable.clocksAheadMs(),
   }
 }
 
-/** The addresses that this identity had when it last ran, possibly on another machine. */
+/**
+ * The addresses that this identity had when it last ran, possibly on another machine, and any bootstrap addresses with
+ * this peer's own PeerId.
+ */
 async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
   const former = await node.peerStore.get(node.peerId).catch(() => undefined)
   const self = plainPeerId(node.peerId)
@@ -360,7 +363,7 @@ function startAutoDialer(
   }
   if (options.mdns) startLocalDiscovery(deps, (info) => autoDialer.moved(info) && loop.wake(), scope)
   node.addEventListener('peer:discovery', ({ detail }) => {
-    // A dial that failed makes an entry in the peer store, and libp2p calls that a discovery.
+    // Ignore a peer without addresses. A failed dial creates a peer store entry, which libp2p reports as a discovery.
     if (detail.multiaddrs.length > 0) found(detail.id, detail.multiaddrs.map(bareAddress))
   })
   node.addEventListener('peer:connect', ({ detail }) => {

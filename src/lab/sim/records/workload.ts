@@ -11,7 +11,7 @@ import type { Begun, Operation, RecordHistory } from './history.ts'
 import type { Program, Shown } from './program.ts'
 
 export interface WorkloadOptions {
-  /** The number of contended keys. As many further keys, the "counters", are used for compare-and-set. */
+  /** The number of contended keys. Compare-and-set uses the same number of separate keys, called counters. */
   hotKeys: number
   coldKeys: number
   /** The fraction of ordinary gets, puts and removals that are strict. Compare-and-sets are always strict. */

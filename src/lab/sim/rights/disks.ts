@@ -12,7 +12,8 @@ export interface PlainBlock {
   readonly cid: CID
   readonly bytes: Uint8Array
   /**
-   * By machine, the CIDs under which it has stored the block, as plaintext or as ciphertext. Both differ from `cid`.
+   * For each machine, the CIDs under which it has stored the block, as plaintext or as ciphertext. Neither form is
+   * stored under `cid` itself.
    */
   readonly names: Map<Peer, CID[]>
   /** The IDs of the keys with which the block has been encrypted on any disk. */

@@ -54,8 +54,9 @@ export class RightsEnding {
   }
 
   /**
-   * The admitted machines, or undefined if their ledgers differ. A machine that all others have forgotten is left out,
-   * since it may never learn of that.
+   * Checks that the admitted machines have the same ledger and include an admin. Returns those machines, or undefined
+   * if their ledgers differ. A machine that all others have forgotten is left out, since it may never learn that it was
+   * forgotten.
    */
   #members(): Peer[] | undefined {
     const { peers } = this.#deps.cluster
@@ -109,14 +110,15 @@ export class RightsEnding {
       holders: this.#holders(members, cid, keys),
     }))
     const changed = readers.flatMap((peer) => (folderAt(peer)!.disk.status().localChanges?.length ? [peer.peer] : []))
-    // A lean machine has no copy in its store.
+    // Count the members that can hold a copy. A lean machine cannot, since it keeps the folder only as files.
     const able = members.filter((peer) => folderAt(peer)?.state.roots.keeps !== 'files').length
     const [weakest] = copies.sort((a, b) => a.holders.length - b.holders.length)
     for (const peer of readers) {
       const { folders } = programOf(peer).peer
       const [status] = await Array.fromAsync(folders.status(privateFolder.name))
       const [{ state: said, why, behind }, replication] = [status!, status!.replication!]
-      // On a read-only machine, a file that its user has changed counts as missing. That is no sync failure.
+      // A read-only machine reports the files that its user has changed as missing. That is not a sync failure, so do
+      // not count such a machine as late.
       const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
       const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
       const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
@@ -140,8 +142,8 @@ export class RightsEnding {
   }
 
   /**
-   * True for a read-only machine without a directory whose state is the shared state plus its own rejected writes. Its
-   * state may differ from that of the other readers.
+   * True if the machine is read-only, has no directory, and its state is the shared state plus its own rejected writes.
+   * Such a machine is not expected to have the same state as the other readers.
    */
   #keepsRejected(peer: Peer): boolean {
     const { cluster, machines } = this.#deps
@@ -168,7 +170,8 @@ export class RightsEnding {
       wasInterrupted,
     } of witness.writes) {
       const isOwed = isAcknowledged && (!isOnDisk || machines.get(author.name).disk.owed.has(text))
-      // When a read-only machine's changes are rejected, its current files survive, but their earlier versions do not.
+      // A replaced write may be lost if its author became read-only after making it. When a read-only machine's changes
+      // are rejected, its current files survive, but their earlier versions do not.
       if (!isOwed || mayBePurged || (isReplaced && wasInterrupted) || !writers.includes(author)) continue
       this.#check(
         'kept',

@@ -103,7 +103,8 @@ export class Witness {
       write.wasInterrupted ||= level === 'read'
       this.#excuseGrants(write)
       if (!write.known.isSubsetOf(ids)) continue
-      // The revocation may have been overruled.
+      // This ledger has every statement that the author knew. If it gives a barred machine access all the same, the
+      // revocation was overruled, so that machine may have the write.
       for (const other of write.barred) if (levelIn(state, folder, other.peer) !== 'none') write.barred.delete(other)
     }
   }
@@ -135,7 +136,7 @@ export class Witness {
     }
   }
 
-  /** Searches all messages so far, and the stores as they are now. */
+  /** Searches for leaks in all messages sent so far, and in the current contents of the stores. */
   search(): void {
     this.observe()
     const hidden = this.searchSent(this.#messages.map(({ to, bytes }) => [`a message to ${to.name}`, bytes]))
@@ -180,7 +181,10 @@ export class Witness {
     return this.#cluster.peers.filter((peer) => statements.some((statement) => admits(statement, peer)))
   }
 
-  /** Removes machines from `barred` that have a grant unknown to the author, since a grant covers the whole history. */
+  /**
+   * Removes a machine from `barred` if it has a grant that the author did not know of when writing. A grant gives
+   * access to the folder's whole history, including this write.
+   */
   #excuseGrants({ known, barred }: Write): void {
     for (const { id, content } of this.disks.statements)
       if (content.kind === 'access' && isGrant(content) && !known.has(id))

@@ -52,7 +52,7 @@ export class RightsWorkload implements Workload {
     this.witness.onLedgerChange(peer, ledger)
     ledger.onChange(() => {
       this.witness.onLedgerChange(peer, ledger)
-      // An edit just after a change of rights is the likeliest to slip through.
+      // Sometimes edit right after a change of rights, when a forbidden edit is most likely to be accepted.
       if (this.stage.users.isWorking && random.unit() < 0.12) cluster.time.schedule(0, () => this.edit(peer))
     })
   }
@@ -200,7 +200,10 @@ export class RightsWorkload implements Workload {
     }
   }
 
-  /** Has `peer` forget `other`, which keeps running. Skipped after an earlier attempt, unless `isRepeatable`. */
+  /**
+   * Makes `peer` forget `other`, which keeps running. Does nothing without the `expels` option. A run makes only one
+   * such attempt, apart from calls with `isRepeatable`.
+   */
   #forget(peer: Peer, other: Peer, { isRepeatable = false } = {}): void {
     if (!this.#options.expels || peer === other || (this.#hasForgotten && !isRepeatable)) return
     this.#hasForgotten = true

@@ -12,11 +12,13 @@ import type { PeerId } from '../../../core/peer.ts'
 export interface Balance {
   members: number
   names: number
-  /** The mean number of records per member. `greatest` is the fullest member's number divided by the mean. */
+  /** The mean number of records per member. */
   records: number
+  /** The fullest member's number of records, divided by the mean. */
   greatest: number
-  /** The fractions of all copies that move when one member joins or is lost. The optimum is 1/members. */
+  /** The fraction of all copies that move when one member joins. The optimum is 1/members. */
   movedByJoin: number
+  /** The fraction of all copies that move when one member is lost. The optimum is also 1/members. */
   movedByLoss: number
 }
 

@@ -34,14 +34,15 @@ export interface GroupsCost {
   groups: number
   members: number
   contentBytes: number
-  /** Total CPU time of all coordinators to place every group, and to replace the copies of one member. */
+  /** Total CPU time of all coordinators to place every group. */
   planCpuSeconds: number
+  /** Total CPU time of all coordinators to replace the copies of one lost member. */
   replanCpuSeconds: number
   /** The ratio of the fullest member's load to the mean. */
   fullest: number
   /**
-   * The repair after the loss of a member with `lostCopies` copies. `targets` members make `newCopies` copies in total,
-   * the busiest of them `mostCopies`. They can fetch from `sources` members.
+   * The repair after the loss of a member that held `lostCopies` copies. `newCopies` replacements are spread over
+   * `targets` members, and the busiest of them gets `mostCopies`. `sources` members hold the surviving copies.
    */
   repair: { lostCopies: number; newCopies: number; targets: number; sources: number; mostCopies: number }
   /**
@@ -61,7 +62,10 @@ const setId = 'pin.0123456789abcdef'
 /** The members are filled to this share of their capacity. */
 const fill = 0.75
 const dayMs = 86_400_000
-/** The index is measured with at most this many blocks, and scaled by a power of two, since it grows by doubling. */
+/**
+ * The index is measured with at most this many blocks. For more blocks, the result is multiplied by a power of two,
+ * since the index grows by doubling.
+ */
 const indexedMost = 1_000_000
 
 export async function simulateGroups({ groups, members, seed, signal, gauge }: GroupsOptions): Promise<GroupsCost> {
@@ -180,7 +184,10 @@ function repairOf(
   }
 }
 
-/** Runs one day of the coordinator and the auditor of the member that coordinates the median number of groups. */
+/**
+ * Measures one day of audit traffic. It runs the coordinator and the auditor of a single member: the one that
+ * coordinates the median number of groups.
+ */
 async function auditsOfDay(
   world: GroupWorld,
   { manifest, leaf, clock, random, signal }: Content & { random: Random; signal: AbortSignal },

@@ -3,17 +3,16 @@
 import { type Random, seededRandom } from '../../../base/random.ts'
 
 export interface Quorum {
-  /** The number of owners that must acknowledge a write, and that must answer a read. */
+  /** The number of owners that must acknowledge a write. */
   write: number
+  /** The number of owners that must answer a read. */
   read: number
 }
 
 export interface Outcome {
-  /**
-   * `possible`: the fraction of trials that reach both quorums. `fresh`: the fraction of the possible trials in which
-   * the read returns the write.
-   */
+  /** The fraction of trials in which enough owners are online for both the write and the read. */
   possible: number
+  /** Among the possible trials, the fraction in which the read returns the write. */
   fresh: number
 }
 

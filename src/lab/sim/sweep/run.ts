@@ -40,8 +40,9 @@ export interface SweepResult {
   servers: number
   replaced: number
   seed: number
-  /** The numbers of DHT lookups and of opened streams: in the first sweep, then in each later cycle. */
+  /** The number of DHT lookups in the first sweep, then in each later cycle. */
   lookups: number[]
+  /** The number of streams opened in the first sweep, then in each later cycle. */
   streams: number[]
   /** Simulated time that the first sweep took. */
   firstSweepMs: number

@@ -38,8 +38,9 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
   #population: Population
   #lookup: Kademlia
   lookups = 0
-  /** The number of streams opened to servers, and of keys sent over them. */
+  /** The number of streams opened to servers. */
   streams = 0
+  /** The number of keys sent over those streams. */
   keys = 0
 
   constructor({ clock, random }: { clock: Clock; random: Random }, count: number) {
@@ -80,7 +81,10 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
     for (const key of multihashes) if (isSampled(key)) server.told.set(textOf(key), this.#clock.nowMs())
   }
 
-  /** For each server now nearest to a key, when it received the record; undefined if it has none or it has expired. */
+  /**
+   * For each of the servers that are now nearest to a key, the time at which it received the key's provider record. The
+   * entry is undefined if the server has no record, or an expired one.
+   */
   announcedAtMs(key: Uint8Array): (number | undefined)[] {
     const aliveMs = this.#clock.nowMs() - recordLifeMs
     return this.#nearest(idOf(positionOf(key))).map(({ told }) => {

@@ -29,7 +29,10 @@ interface Target {
 }
 
 const failuresMost = 8
-/** Concurrent dials to bootstrap addresses and hubs, in addition to those to discovered peers. libp2p allows 100. */
+/**
+ * Concurrent dials to bootstrap addresses and hubs. Dials to discovered peers have a separate limit, and libp2p allows
+ * 100 in total.
+ */
 const bootstrapDialsMax = 48
 
 export class AutoDialer extends WakeableWorker {
@@ -144,7 +147,7 @@ export class AutoDialer extends WakeableWorker {
     for (const [key, target] of this.#targets) {
       const connection = target.peer && connected.get(target.peer)
       if (!connection || (connection.relayed && needsDirectConnection(target))) open.push(target)
-      // Connected, but the dial is still waiting for identify.
+      // The peer is connected, but its dial is still waiting for identify. `#dial` updates the target when it ends.
       else if (this.#dialing.has(target)) continue
       else if (target.isBootstrap) Object.assign(target, { failures: 0, wasTried: true })
       else this.#targets.delete(key)
@@ -174,7 +177,7 @@ export class AutoDialer extends WakeableWorker {
       target.peer = await this.#network.connect(target.dial, { signal })
       target.failures = 0
       target.isRefused = false
-      // `disconnected` adds a discovered peer again when its connection closes.
+      // Remove a discovered peer once it is connected. `disconnected` adds it again when its connection closes.
       if (!target.isBootstrap) this.#targets.delete(target.peer)
       else target.dueMs = this.#clock.monotonicMs() + times.redialFirstMs
     } catch (error) {
@@ -204,8 +207,8 @@ export class AutoDialer extends WakeableWorker {
   }
 }
 
-// A bootstrap peer may have connected to us through another relay before we dialed it, but it grants reservations only
-// on a direct connection.
+// True for a bootstrap peer with a direct address, which is dialed even while it is connected through a relay. It may
+// have connected to us that way before we dialed it, but it grants relay reservations only on a direct connection.
 function needsDirectConnection({ dial, isBootstrap }: Target): boolean {
   return isBootstrap && typeof dial === 'string' && !dial.includes('/p2p-circuit')
 }

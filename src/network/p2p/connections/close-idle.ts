@@ -77,17 +77,19 @@ export class IdleCloser<C extends ConnectionView> implements Worker {
   }
 }
 
-// These run on every connection. A stream that is still being negotiated has no protocol.
+// Protocols that run on every connection, and so do not make it busy. The empty name matches a stream whose protocol is
+// still being negotiated.
 const backgroundProtocol = /^$|^\/(meshsub|ipfs\/id|ipfs\/ping)\//
 
-/** Whether the connection has an open stream other than those of the background protocols. */
+/** Whether the connection has an open stream that does not belong to a background protocol. */
 export function isBusy({ streams }: Pick<ConnectionView, 'streams'>): boolean {
   return streams.some(({ protocol }) => !backgroundProtocol.test(protocol ?? ''))
 }
 
 /**
- * Closes idle connections until the scope ends, except to bootstrap peers, gossip's mesh, peers that the DHT needs,
- * relays, and peers that this one relays for: others reach them, or this peer, over connections that may be idle.
+ * Closes surplus idle connections until the scope ends. It keeps the connections to bootstrap peers, to gossip's mesh
+ * and to peers that the DHT needs. It also keeps the connections to this peer's relays and to peers that it relays for,
+ * since even an idle one keeps a peer reachable.
  */
 export function closeIdleConnections(
   deps: {

@@ -56,7 +56,8 @@ export class DialOrder {
     const relay = relayOfAddress(address)
     const isConnected = relay !== undefined && this.#isConnected(relay)
     const text = address.toString()
-    // The rendezvous has its own backoff. If it ranked behind the peer's failed addresses, it might never be tried.
+    // Give the rendezvous a fixed rank even after a failure, since it has its own backoff. Ranked behind the peer's
+    // failed addresses, it might never be tried.
     if (isRendezvous(text)) return 2.5
     if (this.#hasFailed(text)) return 6
     // If dialing the relay itself has failed, so will every address that leads through it.

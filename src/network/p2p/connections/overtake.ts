@@ -21,7 +21,7 @@ export async function overtake(
   signal: AbortSignal,
 ): Promise<Connection> {
   const first = Promise.withResolvers<Connection>()
-  // Aborting the signal of a finished dial would destroy its socket.
+  // Only unfinished dials are kept here to be aborted later. Aborting a finished dial would destroy its socket.
   const running = new Set<AbortController>()
   const run = async (dial: Dial): Promise<void> => {
     const { controller, detach } = linkedController(signal)

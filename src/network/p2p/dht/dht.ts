@@ -233,7 +233,8 @@ export class Libp2pDht implements Dht {
 
   #onEvent({ kad }: DhtNetwork, event: QueryEvent, path: LookupPath | undefined): void {
     path?.note(event)
-    // Remove a peer that neither answers nor is connected. It would slow down later lookups, also other peers'.
+    // Remove a peer from the routing table if its query failed and it is not connected. It would slow down later
+    // lookups, both ours and other peers'.
     const isGone = event.name === 'QUERY_ERROR' && this.#node.getConnections(event.from).length === 0
     if (isGone) void forget(kad.routingTable, event.from)
   }

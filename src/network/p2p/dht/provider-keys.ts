@@ -16,7 +16,8 @@ export function acceptAllMultihashes(rpc: KadRpc): void {
     if (!cid) return await handle(peer, message)
     const answer = await handle(peer, { ...message, key: cid })
     if (!answer) return undefined
-    // The servers in that answer are near the CID; the lookup needs those near the key.
+    // That answer lists the servers nearest to the wrapping CID. Replace them with the servers nearest to the original
+    // key, which the lookup needs.
     const near = await handle(peer, { ...message, type: 'FIND_NODE' })
     return { ...answer, key, closer: near?.closer ?? [] }
   }

@@ -20,7 +20,8 @@ export function limitRoutingTable(
 ): void {
   const { kb } = routingTable
   const own = sha256(node.peerId.toMultihash().bytes)
-  // kad-dht would also ping after the handshake, which proves no more and fails on a busy machine.
+  // The `verify` below only needs a connection to the contact. kad-dht's own would also ping after the handshake, which
+  // proves nothing more and fails on a busy machine.
   const beingVerified = new Map<number, number>()
   kb.verify = async (contact, options) => {
     const distance = sharedBits(own, contact.kadId)
@@ -35,7 +36,7 @@ export function limitRoutingTable(
     }
     beingVerified.set(distance, verifying + 1)
     try {
-      // kad-dht verifies one contact after the other: dead ones must not hold up the rest for long.
+      // Limit the dial's time: kad-dht verifies one contact after another, so a dead one holds up the rest.
       const dial = (signal: AbortSignal) => node.dial(contact.peerId, { signal })
       await withDeadline(clock, networkTimes.dialAddressMs, 'connecting to a server of the DHT', dial, options)
       routingTable.safeDispatchEvent('peer:ping', { detail: contact.peerId })
@@ -50,8 +51,8 @@ export function limitRoutingTable(
 }
 
 /**
- * The contacts to which a peer at `own` stays connected: the nearest, and from each bucket the few that have been known
- * for longest, through which every key can be found.
+ * The contacts to which a peer at DHT position `own` stays connected. These are its nearest contacts, and the few
+ * oldest contacts of each bucket, which ensure that a lookup can reach every key.
  */
 export function neededContacts(own: Uint8Array, contacts: readonly KadContact[]): Set<string> {
   const nearest = contacts.toSorted((a, b) => compareDistance(own, a.kadId, b.kadId)).slice(0, limits.dhtReplicas)
@@ -68,6 +69,6 @@ export function neededContacts(own: Uint8Array, contacts: readonly KadContact[])
 
 /** Removes a disconnected or unresponsive peer from the routing table. */
 export async function forget(table: Pick<KadTable, 'remove'>, peer: Libp2pPeerId): Promise<void> {
-  // The peer store may have forgotten it already, or be closed.
+  // Ignore errors: the peer store may have dropped the peer already, or be closed.
   await table.remove(peer).catch(() => {})
 }

@@ -1,6 +1,6 @@
-// Looks up this peer's own position in the DHT, so that it and the servers near it know each other: as soon as any server
-// is known, and again when peers that started at the same time have settled. kad-dht does so once, a second after the
-// start, then every five minutes: a peer whose first connection comes later would stay unknown until then.
+// Looks up this peer's own position in the DHT, so that it and the servers near it know each other: as soon as any
+// server is known, and again when peers that started at the same time have settled. kad-dht does so once, a second
+// after the start, then every five minutes: a peer whose first connection comes later would stay unknown until then.
 
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'

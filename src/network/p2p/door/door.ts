@@ -18,9 +18,9 @@ import { greeting, openSession } from './session.ts'
 import { Tunnel } from './tunnel.ts'
 
 /**
- * Serves one visitor, whose proven identity is `channel.peer`. The visitor is dropped after `doorLimits.acceptMs` unless the
- * handler has called `accept`, which throws STREAM_BROKEN if too many are being served. The channel is closed when the handler
- * returns, and aborted when it throws.
+ * Serves one visitor, whose proven identity is `channel.peer`. The visitor is dropped after `doorLimits.acceptMs`
+ * unless the handler has called `accept`, which throws STREAM_BROKEN if too many are being served. The channel is
+ * closed when the handler returns, and aborted when it throws.
  */
 export type DoorHandler = (channel: Channel, accept: () => void) => Promise<void>
 
@@ -56,8 +56,8 @@ export class Door {
   }
 
   /**
-   * Takes over an inbound socket whose first byte is that of the door's `greeting`. Otherwise returns false, with none
-   * of its bytes consumed.
+   * Takes over an inbound socket and returns true if its first byte matches the door's `greeting`. Otherwise, or while
+   * no service is registered, returns false without consuming any bytes.
    */
   async intercept(socket: MultiaddrConnection): Promise<boolean> {
     if (this.#services.size === 0) return false

@@ -1,6 +1,6 @@
-// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a member that
-// it can dial. A peer forwards only to connected peers that opt in by supporting `forwardedProtocol`, and offers the
-// forwarding service only while such a peer is connected.
+// Lets a visitor (a machine without a cluster key) reach the door of a member that it cannot dial, through a member
+// that it can dial. A peer forwards only to connected peers that opt in by supporting `forwardedProtocol`, and offers
+// the forwarding service only while such a peer is connected.
 import type { Libp2p } from '@libp2p/interface'
 import { withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -79,7 +79,10 @@ async function join(visitor: Channel, target: Channel, signal: AbortSignal): Pro
   }
 }
 
-/** The visitor's side. Afterwards the channel leads to the door of `peer`. Throws PROTOCOL_UNSUPPORTED. */
+/**
+ * Called by a visitor to ask a member to forward the channel to the door of `peer`. Throws PROTOCOL_UNSUPPORTED if the
+ * member declines.
+ */
 export async function askToForward(channel: Channel, peer: PeerId, signal: AbortSignal): Promise<void> {
   await channel.write([frameOf([Buffer.from(peer)])], { signal })
   if (!(await channel.read({ signal })))

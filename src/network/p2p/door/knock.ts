@@ -65,8 +65,9 @@ export async function knock({ clock, log }: { clock: Clock; log: Log }, options:
 }
 
 /**
- * Knocks at the door of `peer` through the member at `address`, which sees only ciphertext. Throws what `knock` throws;
- * PROTOCOL_UNSUPPORTED only if that is the answer of `peer`.
+ * Like `knock`, but reaches the door of `peer` through the member at `address`, which sees only ciphertext.
+ * PROTOCOL_UNSUPPORTED means that `peer` does not offer the service. If the member declines to forward, this retries a
+ * few times and then throws DIAL_FAILED.
  */
 export async function knockThrough(
   deps: { clock: Clock; log: Log },

@@ -20,7 +20,10 @@ export const doorLimits = {
   forwardedMax: 4,
   /** Timeout for a whole forwarded visit. The target's door drops a visitor without a valid ticket much sooner. */
   forwardMs: 90_000,
-  /** Attempts to be forwarded. Members start forwarding to an admin a moment after it issues its first ticket. */
+  /**
+   * How often a visitor tries to be forwarded. The first try may be too early: members start forwarding to an admin
+   * only a moment after it issues its first ticket.
+   */
   forwardTries: 3,
   forwardRetryMs: 1_500,
   /** Maximum size of a forwarding request, which is a PeerId as text. */

@@ -33,7 +33,10 @@ export class GossipBroadcast implements Broadcast {
     this.#gossip.addEventListener('gossipsub:message', ({ detail }) => this.#onMessage(detail))
   }
 
-  /** Returns how many peers the message was sent to, possibly 0. Throws GOSSIP_TOO_LARGE and NOT_A_MEMBER. */
+  /**
+   * Returns how many peers the message was sent to, possibly 0. A storage machine sends nothing. Throws
+   * GOSSIP_TOO_LARGE and NOT_A_MEMBER.
+   */
   async publish(topic: string, bytes: Uint8Array): Promise<number> {
     if (bytes.byteLength > networkLimits.gossipBytesMax)
       throw new NetError(

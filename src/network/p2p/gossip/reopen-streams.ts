@@ -29,7 +29,7 @@ export function reopenGossipStreams({ node, identify, clock, log }: GossipStream
   const onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>) => {
     const key = remotePeer.toString()
     if (waiting.has(key) || node.getConnections(remotePeer).length === 0) return
-    // Streams of the connection close a little after it.
+    // Wait before reopening, because a connection's streams close a little later than the connection itself.
     waiting.set(
       key,
       clock.timer(networkTimes.gossipReopenMs, () => reopen(remotePeer)),
