@@ -32,7 +32,10 @@ export const networkLimits = {
   streamsOutMax: 256,
   /** Pings under way over one connection, each way: ours, the other side's, and those of the DHT. */
   pingStreamsMax: 8,
-  /** At the connection limit, a network (`siteOf`) with more unprotected connections than this loses one first. */
+  /**
+   * At the connection limit, connections are closed first in networks (`siteOf`) that have more unprotected connections
+   * than this.
+   */
   connectionsPerSite: 32,
   /** Connections past which discovered peers are not dialed: the DHT opens the connections that it needs by itself. */
   connectionsWanted: 32,
@@ -159,7 +162,7 @@ export const networkTimes = {
   punchHoldMs: 18_000,
   /** Base delay after a hole-punch dial is refused because the other peer is not dialing yet. Doubled each time. */
   punchRefusedMs: 50,
-  /** Wait before a hole that could not be punched is tried again; doubled each time. */
+  /** Delay before a failed hole punch is retried. Doubled each time. */
   punchRetryFirstMs: 20_000,
   /** The longest delay before a hole punch is retried: a laptop may have moved to another network. */
   punchRetryMostMs: 3_600_000,
@@ -185,7 +188,10 @@ export const networkTimes = {
   pingMs: 20_000,
   /** How often each connection is pinged. */
   pingEveryMs: 30_000,
-  /** Ping interval and timeout for a relay that this peer depends on. A dead relay is replaced within 15 s. */
+  /**
+   * How often a relay that this peer depends on is pinged. With the timeout `pingVitalMs`, a dead relay is replaced
+   * within 15 s.
+   */
   pingVitalEveryMs: 4_000,
   pingVitalMs: 8_000,
   /** How often to check which connections are due for a ping. A new connection is pinged at the next check. */
@@ -218,7 +224,7 @@ export const networkTimes = {
   reachDebounceMs: 500,
   /** Replaces `reachDebounceMs` once enough peers have answered. A peer from another network may still connect. */
   reachSettledDebounceMs: 2_000,
-  /** An address that has failed is tried after all others for so long; doubled each time. */
+  /** How long an address is tried last after it has failed. Doubled with each failure. */
   failedAddressFirstMs: 60_000,
   failedAddressMostMs: 3_600_000,
   /** How long the list of this machine's networks is cached. */

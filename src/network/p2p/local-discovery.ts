@@ -123,7 +123,8 @@ export class LocalDiscovery implements Worker, Disposable {
       if (asked.length === 0) return
       if (!this.#links.values().some((link) => link.hasSender(address))) this.#followInterfaces()
       const all = [...this.#links.values()].filter(({ family }) => family === 'IPv4')
-      // A reflector, or a second subnet on one cable, brings queries from unknown networks.
+      // Answer on the links that the sender is on. If there are none, answer on all IPv4 links: an mDNS reflector, or a
+      // second subnet on one cable, brings queries from unknown networks.
       const near = all.filter((link) => link.hasSender(address))
       for (const link of near.length > 0 ? near : all) this.#answer(link, asked)
     })

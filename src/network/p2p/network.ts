@@ -58,7 +58,10 @@ export class Libp2pNetwork implements Network {
   readonly #identified = new Map<PeerId, Identity>()
   readonly #useful = new WeakSet<Connection>()
 
-  /** `listening` is given in a private cluster: members always get these addresses besides the announced ones. */
+  /**
+   * `listening` returns the listen addresses, and is given only in a private network. `addresses()` then includes them
+   * even if they are not announced.
+   */
   constructor(deps: {
     node: Libp2p
     ownCopy?: Pick<OwnCopy, 'ask'>
@@ -117,7 +120,10 @@ export class Libp2pNetwork implements Network {
     return this.#useful.has(connection)
   }
 
-  /** Besides the errors of `Network.connect`, throws ADDRESS_INVALID, and OTHER_NETWORK if our networks differ. */
+  /**
+   * Besides the errors of `Network.connect`, throws ADDRESS_INVALID, and OTHER_NETWORK if the peer belongs to a
+   * different network.
+   */
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
     if (typeof target !== 'string') return await this.#waitForIdentify(await this.#dial(target, options), options)
     const address = parseAddress(target)
@@ -210,8 +216,8 @@ export class Libp2pNetwork implements Network {
     }
   }
 
-  // Picks a protocol that the peer supported last time, if any, for use without negotiation. That saves a slow round
-  // trip on a new relayed connection, which is already known to be alive.
+  // Picks a protocol that the peer supported last time, for use without negotiation. That saves a slow round trip on a
+  // new relayed connection, which is already known to be alive. If none is known, returns all for negotiation.
   async #proposal(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
     const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
     const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
@@ -254,7 +260,8 @@ export class Libp2pNetwork implements Network {
     const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
     const dialable = dialableAddresses(peer, [...addresses, ...known])
     if (!open) return await this.#dialAddresses(dialable, peer, options)
-    // Relays of strangers allow too little data: a direct connection is better, if there can be one.
+    // The only connection goes through a relay that limits its data or duration. Try a direct dial, and fall back to
+    // the relayed connection.
     const direct = dialable.filter((address) => relayOfAddress(address) === undefined)
     if (direct.length === 0) return open
     return await this.#dialAddresses(direct, peer, options).catch(() => {
@@ -263,7 +270,7 @@ export class Libp2pNetwork implements Network {
     })
   }
 
-  // A direct connection first, one through a relay with limits last.
+  // The best open connection to a peer: a direct one, else a relayed one without limits, else one with limits.
   #best(id: ReturnType<typeof libp2pPeerId>): Connection | undefined {
     const open = this.#node.getConnections(id).filter(({ status }) => status === 'open')
     const rank = ({ direct, limits: most }: Connection) => (direct ? 0 : most ? 2 : 1)
@@ -293,7 +300,10 @@ export class Libp2pNetwork implements Network {
     }
   }
 
-  /** Dials one address outside libp2p's queue, unless another dial has succeeded meanwhile. */
+  /**
+   * Dials one address outside libp2p's queue. Returns an existing connection instead if there is one, unless that is
+   * relayed and this address is direct.
+   */
   async #dialAlone(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
     const peer = peerOfAddress(address)
     const open = peer && this.#best(libp2pPeerId(peer))

@@ -34,7 +34,7 @@ export async function openOutboundHost(deps: { clock: Clock; random: Random; log
       reconnectRetries: 0,
     },
     connectionMonitor: { enabled: false },
-    // Addresses that a peer reports are never stored, and so never dialed.
+    // Never store the addresses that a peer reports, so that they are never dialed.
     peerStore: { addressFilter: () => false },
     services: { identify: identify({ timeout: networkTimes.identifyMs }) },
   })) as unknown as Libp2p

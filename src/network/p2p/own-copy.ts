@@ -64,7 +64,7 @@ export class OwnCopy extends WakeableWorker {
       : 'no copy of this home directory was detected'
   }
 
-  /** Adds addresses to check: this identity used them before, or was reported there. */
+  /** Adds addresses to check for a copy: ones that this identity used before, or at which it was reported. */
   suspect(addresses: readonly Multiaddr[]): void {
     const own = new Set(this.#node?.own().map(bareAddress))
     for (const address of addresses.map(bareAddress)) {

@@ -105,9 +105,9 @@ export class KeyRing {
   }
 
   /**
-   * The IDs of keys that only former readers have, such as the loser of a mutual revocation. Content encrypted with
-   * them is not part of the folder. Empty if this key ring lacks a key that a current reader has, since it may then be
-   * unable to see which state the readers have accepted.
+   * The IDs of keys that only former readers have, such as a key made by the loser of a mutual revocation. Content
+   * encrypted with them is not part of the folder. Empty if the folder has no readers. Also empty if this key ring
+   * lacks a key that a current reader has, since it may then be unable to see which state the readers have accepted.
    */
   rejected(state: State, folder: string): Set<string> {
     const readers = readersIn(state, folder)
@@ -241,7 +241,7 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
       if (this.#usable(folder)) return
       await this.#send(folder, [new FolderKey(random.bytes(folderKeyBytes))], recipientsIn(ledger.state, folder))
     }
-    // Another revocation may arrive while a key is stored.
+    // Check again after creating a key: a revocation that arrives while the key is being stored can make it unusable.
     for (;;) {
       const key = this.#usable(folder)
       if (key) return key
@@ -305,5 +305,5 @@ export class FolderKeys extends KeyRing implements Worker, Disposable {
   }
 }
 
-/** Records a statement without waiting for its delivery, which the ledger's worker handles. */
+/** Options that make `ledger.record` return without sending the statement. The ledger's worker sends it later. */
 const quietly = { isPushed: false }

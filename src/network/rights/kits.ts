@@ -41,8 +41,8 @@ export function foldersOpenedBy(statements: readonly Statement[], key: PeerId): 
 }
 
 /**
- * The folders whose keys a kit will not get until one of their readers confirms it. Only folders that it had keys for
- * count, or all folders if it is orphaned.
+ * The folders whose keys a kit will not get until one of their readers confirms the kit. For an orphaned kit, all
+ * folders are considered; otherwise only folders for which it was sent a key before. Empty for a revoked kit.
  */
 export function foldersAwaiting(
   { state, statements }: { state: State; statements: readonly Statement[] },
@@ -55,8 +55,9 @@ export function foldersAwaiting(
 }
 
 /**
- * The kits that may have received a folder's key through statements outside `earlier`, the set known to the key's
- * creator. `readers.since` are the readers admitted by such statements.
+ * The public keys of the kits that may have received a folder key without its creator knowing. `earlier` holds the IDs
+ * of the statements that the creator knew. `readers.ever` are the folder's past and present readers, and
+ * `readers.since` the ones admitted by statements outside `earlier`.
  */
 export function kitsAdmitted(
   statements: readonly Statement[],

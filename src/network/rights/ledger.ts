@@ -102,7 +102,7 @@ export class Ledger implements Rights {
     return this.#listeners.add(listener)
   }
 
-  /** Everybody with a role; nobody while roles are not in use. */
+  /** The machines that have a role. Empty while roles are not in use. */
   admitted(): PeerId[] {
     return [...(this.state.machines?.keys() ?? [])].filter((peer) => this.roleOf(peer))
   }
@@ -154,7 +154,8 @@ export class Ledger implements Rights {
   }
 
   /**
-   * Signs and stores the content that `decide` returns, and sends it to the connected machines. Throws ROLE_REFUSED.
+   * Signs and stores the content that `decide` returns, if any. Then sends it to the connected machines, unless
+   * `isPushed` is false. Throws ROLE_REFUSED.
    */
   async record(decide: () => Content | undefined, { isPushed = true } = {}): Promise<Statement | undefined> {
     const { signer, clock } = this.#deps
@@ -191,7 +192,7 @@ export class Ledger implements Rights {
     })
   }
 
-  /** Makes this ledger and that of a peer the same. */
+  /** Exchanges statements with a peer until both ledgers agree. Does nothing while this ledger is empty. */
   async syncWith(peer: PeerId, options: Abortable = {}): Promise<void> {
     if (!this.isEmpty) await this.links?.syncWith(peer, options)
   }

@@ -21,14 +21,14 @@ export const ledgerLimits = {
   envelopesMax: 64,
   /** Bytes of statements sent in one exchange: half of `limits.callBytesMax`. */
   exchangeBytesMax: 1024 * KiB,
-  /** Exchanges in one comparison; the rest follows in the next. */
+  /** Rounds of exchanging statements in one sync with a peer. Any remaining statements follow in the next sync. */
   roundsMax: 16,
 } as const
 
 export const ledgerTimes = {
   /** Backoff after a failed ledger sync. It starts short, since a new member proves its membership within moments. */
   retry: { firstMs: 250, mostMs: 60_000 },
-  /** How long a change waits for the connected machines to take it. */
+  /** How long recording a statement waits for the connected machines to receive it. */
   pushMs: 5_000,
   /** Readers send missing folder keys in turn, this far apart, so that each sees whether the previous one has. */
   handOutMs: 3_000,

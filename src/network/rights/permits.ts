@@ -17,7 +17,7 @@ interface Roles {
   wasStorage(peer: PeerId, atMs: number): boolean
 }
 
-/** Keys that name the only machine that may write them. */
+/** Matches the record keys that contain a PeerId and that only this peer may write. Captures the PeerId. */
 const ownKeys = /^(?:folder-head\/[^/]+|machine|level)\/([^/]+)(?:\/full)?$/
 
 function mayThen(roles: Roles, { author, atMs }: Write, action: Action): boolean {

@@ -66,8 +66,8 @@ export class Graph {
     const depth = parents.reduce((most, parent) => Math.max(most, parent.depth + 1), 0)
     const after = apply(before, statement, depth)
     if (typeof after === 'string') return after
-    // A `found` statement introduces roles, and before it everybody is an admin. Without this check, a restricted
-    // member could sign a second one that omits the first from its parents.
+    // Accept a further `found` statement only from a founder or a current admin. Before `found` introduces roles,
+    // everybody is an admin, so a restricted member could otherwise sign one that omits the first from its ancestors.
     if (statement.content.kind === 'found' && !this.#isFounder(statement.author)) return 'no admin'
     const node = { statement, parents, depth, priority: priorityOf(before, statement), after }
     this.#nodes.set(statement.id, node)

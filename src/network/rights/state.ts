@@ -8,11 +8,9 @@ interface Machine {
   standing: Standing
   /** For an admin: a lower value means that it has been an admin for longer. */
   seniority: number
-  /**
-   * When it stopped being an admin, and when it stopped having access to unencrypted content; 0 if it never had that
-   * right. Each is meaningful only once the right has ended.
-   */
+  /** When it stopped being an admin; 0 if it never was one. Meaningless while it is an admin. */
   adminUntilMs: number
+  /** When it lost access to unencrypted content; 0 if it never had any. Meaningless while it has access. */
   memberUntilMs: number
 }
 
@@ -74,7 +72,7 @@ export function wasOnlyStorage(state: State, peer: PeerId): boolean {
 }
 
 /**
- * True for a machine that has left or was forgotten, and whose last role with access to unencrypted content was admin.
+ * True for a machine that has left or was forgotten, and that was an admin until it lost access to unencrypted content.
  */
 export function leftAsAdmin(state: State, peer: PeerId): boolean {
   const { adminUntilMs = 0, memberUntilMs } = state.machines?.get(peer) ?? {}

@@ -31,7 +31,7 @@ const content = rows('statement', 'kind', {
   /** The first use of roles. The present members become admins, the author first. */
   found: { admins: peers, former: peers },
   role: { peer: peerId, standing: word('role', standings) },
-  /** A new private folder, whose ID follows from this statement's. Its name is encrypted with its first key. */
+  /** A new private folder. Its ID is derived from this statement's ID, and its name is encrypted with its first key. */
   share: { name: bytes('name', 2 * limits.recordKeyBytesMax) },
   access: { folder, peer: peerId, level: word('access', levels) },
   /** Distributes folder keys. Each envelope has all keys in `ids`, encrypted for one recipient. */

@@ -135,7 +135,7 @@ export class LedgerSync extends WakeableWorker {
     return answers.encode({ ids: undefined, statements: fitting(ledger.all().filter(({ id }) => wanted.has(id))) })
   }
 
-  /** A former member may read the ledger too, so that it learns of its removal. */
+  /** Whether a peer may receive statements. With roles, a former member may too, so that it learns of its removal. */
   #mayRead(peer: PeerId): boolean {
     const { ledger, membership } = this.#deps
     if (!ledger.hasRoles) return membership.proven(peer)
@@ -147,12 +147,13 @@ export class LedgerSync extends WakeableWorker {
     const { ledger, membership, admission, network } = this.#deps
     if (given.length === 0 || ledger.standingOf(from) === 'forgotten') return
     if (ledger.hasRoles || membership.proven(from)) return await ledger.learn(given, from)
-    // A storage machine that has lost its catalog has no key with which to check a member.
+    // If our own proof does not verify, this is a storage machine that has lost its catalog, and with it the ledger. It
+    // has no key with which to check the sender, so accept the statements only if they give it the storage role.
     const own = admission.proof()
     const isStorage = (state: State): boolean => roleIn(state, network.self) === 'storage'
     if (own && !admission.proves(network.self, own)) return await ledger.learn(given, from, isStorage)
-    // A machine that was offline when roles were introduced, and was then forgotten, cannot check members either. Its
-    // ledger has no roles, so it accepts that news from any member that it knows.
+    // A machine that was offline when roles were introduced, and was then forgotten, cannot check the sender either. So
+    // accept statements from any known member, but only if they say that this machine was forgotten.
     const isForgotten = (state: State): boolean => state.machines?.get(network.self)?.standing === 'forgotten'
     if (membership.member(from)?.state === 'joined') await ledger.learn(given, from, isForgotten)
   }
@@ -176,7 +177,8 @@ export class LedgerSync extends WakeableWorker {
       const failures = (this.#retries.get(peer)?.failures ?? 0) + 1
       this.#retries.set(peer, { failures, dueMs: clock.monotonicMs() + backOffMs(failures, ledgerTimes.retry) })
       log.debug(`rights were not compared with ${peer}: ${sentenceOf(error)}`)
-      // A peer that is starting has not registered the protocol yet.
+      // Treat a peer without the protocol as outdated only once it has proved its membership. Before that, it may still
+      // be starting and not have registered the protocol yet.
       if (codeOf(error) !== 'PROTOCOL_UNSUPPORTED' || !this.#deps.membership.proven(peer)) return
       this.#outdated.add(peer)
       onOutdated()

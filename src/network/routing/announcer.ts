@@ -175,7 +175,7 @@ class AnnouncingWorker extends WakeableWorker {
     if (isFresh && isWithin(position, known.region.prefix)) return known.region
     const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
     const region = await explore(this.#deps, key, isAlone, { signal })
-    // The region of a single root is of no use to any other.
+    // Cache the region for the next roots, unless it covers only this root (its prefix is then a whole position).
     if (region.prefix.length <= routingLimits.exploreBitsMax) this.#explored = { region, atMs: clock.monotonicMs() }
     return region
   }
@@ -184,7 +184,8 @@ class AnnouncingWorker extends WakeableWorker {
     this.#doing = `announcing ${counted(roots.length, 'root')}`
     const options = { atATime: routingLimits.sweepServersInFlight, phase: this.#phase, signal }
     const told = await sendProviderRecords(this.#deps, { roots, region }, options)
-    // The region's remaining roots use the next nearest servers. If half of the servers failed, explore it again.
+    // Remove the failed servers, so that the region's remaining roots use the next nearest ones. If at least half
+    // failed, drop the cached region, so that it is explored again.
     for (const server of told.failed) region.servers.delete(server.peer)
     if (2 * told.failed.length >= told.servers) this.#explored = undefined
     await this.#roots.update(told.roots)

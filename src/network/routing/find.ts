@@ -25,7 +25,7 @@ export interface SearchDeps {
   holders: (cid: CID, options?: Abortable) => AsyncIterable<PeerInfo>
   /** Connected peers that say they have a block. */
   askConnected: (cid: CID, options?: Abortable) => AsyncIterable<PeerInfo>
-  /** The hubs that may be asked over HTTP; none where this is left out. */
+  /** The hubs to query over HTTP, if any. */
   hubs?: Pick<HubIndex, 'isWorthAsking' | 'providers'> | undefined
   clock: Clock
   log: Log
@@ -47,7 +47,8 @@ export function providerSearch(deps: SearchDeps): FindProviders {
     try {
       for await (const provider of search(deps, cid, controller.signal)) {
         yield provider
-        // Content split into groups may have more holders than the limit, and a fetch needs all of them.
+        // Holders from the cluster's records do not count toward `providersMax`. Content split into groups may have
+        // more holders than that, and a fetch needs all of them.
         if (provider.via === 'ring') continue
         // Count distinct peers, so that duplicates from several sources do not use up the limit.
         if (peers.add(provider.peer).size === limits.providersMax) return

@@ -34,10 +34,10 @@ export interface Following {
 }
 
 interface Pass {
-  /** The last root that was checked, and its region. */
+  /** The position up to which this pass has checked the roots. */
   after?: Uint8Array
   region?: Region
-  /** The servers of that region have lost the records that they accepted. */
+  /** Whether the servers of `region` have lost the records that they accepted. */
   isLost?: boolean
   servers: Set<PeerId>
 }
@@ -90,7 +90,7 @@ export class Follower extends WakeableWorker {
     }
     // Schedule another pass if a server is not connected, because no event would report its loss.
     if (this.#pass?.servers.values().some((peer) => !servers.isConnected(peer))) this.#schedule()
-    // A pass that ends for lack of servers has not finished its region.
+    // If the pass ended for lack of servers, its current region may be unfinished. Make the next pass check it again.
     if (dht.size() === 0 && this.#pass?.region) this.#checked.delete(this.#pass.region.prefix)
     this.#pass = undefined
     return { next: 'now' }
@@ -132,7 +132,10 @@ export class Follower extends WakeableWorker {
     return 1
   }
 
-  /** True if a lookup no longer finds a root that the servers had accepted, as after a restart that lost records. */
+  /**
+   * True if a lookup no longer finds a root that the servers had accepted, as after a restart that lost records. It is
+   * true at most once per region within `resendMs`.
+   */
   async #isLost({ key, position, holders }: Root, { prefix, servers }: Region, signal: AbortSignal): Promise<boolean> {
     const { dht, clock } = this.#deps
     const wasResent = clock.monotonicMs() - (this.#resentAtMs.get(prefix) ?? Number.NEGATIVE_INFINITY) < resendMs
@@ -153,7 +156,8 @@ export class Follower extends WakeableWorker {
   async #announceMissing(some: Root[], region: Region, signal: AbortSignal): Promise<void> {
     const { roots, phase, clock } = this.#deps
     const servers = [...region.servers.values()]
-    // Leave new and due roots to announcer.ts. Failed ones could wait there for an hour, so they are included here.
+    // Leave new and due roots to announcer.ts. Include roots whose announcement failed, because announcer.ts might not
+    // retry them for an hour.
     const isOurs = ({ attempt, dueMs }: Root): boolean => attempt !== 1 && dueMs > clock.nowMs()
     const short = some.filter((root) => isOurs(root) && lacksHolders(root.holders, nearest(servers, root.position)))
     if (short.length === 0) return
@@ -162,7 +166,7 @@ export class Follower extends WakeableWorker {
       { roots: short, region },
       { atATime: routingLimits.sweepServersInFlight, phase, signal },
     )
-    // The records on the earlier servers were not renewed, so the due time must not change.
+    // Store the new holders but keep the due times, because the records on the earlier holders were not renewed.
     await roots.noteHolders(told.roots)
     this.#announced += told.records
     if (told.records > 0) this.#quietPasses = 0

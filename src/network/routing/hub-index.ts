@@ -107,7 +107,7 @@ export class HubIndex {
       if (signal?.aborted) return
       log.debug(sentenceOf(error))
       this.#restUntilMs.set(url, clock.monotonicMs() + routingTimes.hubRestMs)
-      // The hub may have restarted on another port.
+      // Forget the cached ports, because the hub may have restarted on another one.
       for (const { peer } of this.#connectedHubs()) this.#ports.delete(peer)
     }
   }

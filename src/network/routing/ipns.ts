@@ -80,7 +80,7 @@ export class Ipns extends WakeableWorker {
   readonly #seen = new Lru<PeerId, IpnsRecord>(routingLimits.ipnsRemembered)
   #own: Own | undefined
   #published: { servers: number; atMs: number; dueMs: number } | undefined
-  /** The nearest servers when `follow` last had the record published, each by `tagOf`. */
+  /** The tags (`tagOf`) of the servers that were nearest when `follow` last republished the record. */
   #holders: number[] = []
   /** Publishing happens one at a time, so that no older record follows a newer one. */
   readonly #turns = new Turns()
@@ -145,7 +145,10 @@ export class Ipns extends WakeableWorker {
     await dht.putValue(ipnsKeyOf(name), newest.bytes, { signal })
   }
 
-  /** Republishes the record if too many of its nearest servers are new. Returns the nearest servers. */
+  /**
+   * Republishes this peer's record if too few servers accepted it last time, or if too many of its nearest servers are
+   * new. Returns the nearest servers, or none if this peer publishes nothing.
+   */
   async follow(signal: AbortSignal): Promise<PeerId[]> {
     const { dht, signer } = this.#deps
     if (!this.#own) return []

@@ -22,7 +22,7 @@ export const routingLimits = {
   ipnsRemembered: 1_024,
   /** A hub's response: enough for 100 peers with `limits.addressesPerPeerMax` addresses each. */
   hubAnswerBytesMax: 1 * MiB,
-  /** One record in a hub's response: twice the size of the most and longest addresses that are accepted. */
+  /** Maximum length of one record in a hub's response: twice the length of the largest accepted address list. */
   hubRecordCharactersMax: 16 * KiB,
   /** Connected hubs whose port is cached, and hubs whose last failure is remembered. */
   hubsRemembered: 256,
@@ -42,7 +42,7 @@ export const routingTimes = {
   announceEveryMs: 22 * 3_600_000,
   /** The time allowed for announcing a new root individually. After that it is announced with its region. */
   newRootMs: 30_000,
-  /** First wait before a root that too few servers took is announced again; doubled each time. */
+  /** Delay before a root that too few servers accepted is announced again. Doubled each time. */
   announceRetryFirstMs: 30_000,
   /** Longest wait before a failed announcement is retried. */
   announceRetryMostMs: 3_600_000,
@@ -58,10 +58,8 @@ export const routingTimes = {
   ipnsEveryMs: 4 * 3_600_000,
   /** How long an IPNS record is valid unless its publisher says otherwise: as long as servers of the DHT keep it. */
   ipnsLifetimeMs: 48 * 3_600_000,
-  /**
-   * The minimum lifetime of an IPNS record allows for clock skew. The maximum is that of the specification's test
-   * records.
-   */
+  /** The minimum lifetime of an IPNS record. It allows for clock skew. */
   ipnsLifetimeMinMs: 60_000,
+  /** The maximum lifetime of an IPNS record. The specification's test records are valid this long. */
   ipnsLifetimeMostMs: 100 * 365 * 24 * 3_600_000,
 } as const

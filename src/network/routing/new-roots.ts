@@ -80,8 +80,9 @@ export class NewRoots extends WakeableWorker {
   }
 
   /**
-   * A lookup over the internet takes a second or two, so the root is meanwhile announced to the nearest cached servers.
-   * Most of those are the right ones, and one is enough for a peer that searches for the root now.
+   * Looks up the root's nearest servers and announces it to them. A lookup over the internet takes a second or two, so
+   * the root is meanwhile announced to the nearest cached servers. Most of those are the right ones, and one is enough
+   * for a peer that searches for the root now.
    */
   async #announce(root: Root, signal: AbortSignal): Promise<Root[]> {
     const options = { atATime: limits.dhtReplicas, phase: this.#phase, signal, told: new Set<PeerId>() }

@@ -19,7 +19,7 @@ export class Roots {
   #total: number
   #waiting: number
   readonly #turns = new Turns()
-  /** Roots that the next write adds; while it waits for its turn, more may join. */
+  /** The batch of roots that the next write adds. More can be appended until it starts or another change is queued. */
   #adding: { roots: Root[]; done: Promise<boolean> } | undefined
 
   readonly #keepsHolders: boolean
@@ -113,7 +113,7 @@ export class Roots {
     return roots
   }
 
-  /** When the next root is due that is not due yet. */
+  /** The earliest due time after `nowMs`, if any. */
   nextDueMs(nowMs: number): number | undefined {
     return this.#firstTime(nowMs + 1, Number.POSITIVE_INFINITY)
   }

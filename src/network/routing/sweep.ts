@@ -107,7 +107,10 @@ export interface Announced {
   slotMs: number
 }
 
-/** Reschedules a root that `reached` servers accepted. Half of the assigned servers suffice until the next renewal. */
+/**
+ * Reschedules a root that `reached` servers accepted. If that is at least half of the assigned servers, it is due at
+ * the next renewal. Otherwise it is retried after a backoff.
+ */
 export function afterAnnouncing(root: Root, reached: number, { nowMs, wanted, slotMs }: Announced): Root {
   return reached > 0 && 2 * reached >= wanted ? { ...root, attempt: 0, dueMs: slotMs } : postponed(root, nowMs)
 }

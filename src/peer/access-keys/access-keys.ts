@@ -105,7 +105,10 @@ export class AccessKeys implements PeerKeys {
     })
   }
 
-  /** Appends a number to the name if it has been taken since `termsForDevice`. The key's secret is never returned. */
+  /**
+   * Creates a device's key, without returning its secret. Appends a number to the name if another key has taken it
+   * since `termsForDevice`.
+   */
   createForDevice(terms: KeyTerms): Promise<{ id: string; name: string }> {
     return this.#deps.operations.run({}, (signal) =>
       this.#turns.run(async () => {
@@ -163,7 +166,8 @@ export class AccessKeys implements PeerKeys {
       const secret = secretOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
       if (typeof secret === 'string')
         throw invalid(`the key '${key.name}' cannot be taken over by this machine: ${refusals[secret]}`)
-      // The key must not gain the rights of this machine, which becomes its creator.
+      // This machine becomes the key's creator, and the key must not gain its rights. So make the key read-only unless
+      // the original creator had write access to all of the key's private folders.
       const mayWrite = (folder: string): boolean =>
         !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
       const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
@@ -255,8 +259,8 @@ export class AccessKeys implements PeerKeys {
     records.watch(keyPrefix, (found) => {
       const id = found.key.slice(keyPrefix.length)
       const cached = cache.get(id)
-      // The notification of a key's creation can arrive after its first use. Expire the entry instead of deleting it,
-      // so that it remains as a fallback while this member is offline.
+      // If the key still exists, expire its entry instead of deleting it, so that it remains as a fallback while this
+      // member is offline. Otherwise a late notification of the key's creation would remove that fallback.
       if (cached && knownIn(found)) cache.set(id, { ...cached, untilMs: -Infinity })
       else cache.delete(id)
       this.onChange(id)

@@ -30,7 +30,7 @@ export function requireRoom(names: readonly string[], name: string): void {
   if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
 }
 
-/** `phone`, `phone-2`, `phone-3` … */
+/** The first name that is not taken, in a series like `phone`, `phone-2`, `phone-3`. */
 export function freeName(stem: string, taken: readonly string[]): string {
   let name = stem
   for (let number = 2; taken.includes(name); number++) name = `${stem}-${number}`

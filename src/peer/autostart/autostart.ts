@@ -130,7 +130,7 @@ export class Autostart {
       await writeFile(file, text)
       await this.run(enable)
     } catch (error) {
-      // The file alone would be reported as an installed service.
+      // Remove a newly written service file, or `status` would report the service as installed.
       if (isNew) await rm(file, { force: true }).catch(() => {})
       throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
     }
@@ -169,7 +169,8 @@ export class Autostart {
             `the service would run as ${owner?.name}, who cannot reach ${path}; install potluck where that user can`,
           )
         })
-      // The service waits for this file to appear, since the disk of the home directory may be mounted late.
+      // Make sure that config.json exists. The service waits for it, as the sign that the home directory's disk is
+      // mounted.
       if ((await home.readFile('config.json')) === undefined) await writeSettings(home, {})
       return isRunning ? {} : await chooseFreePorts(home)
     })
@@ -189,7 +190,10 @@ export class Autostart {
     return answer === 'no' || (answer === undefined && isRefused) ? 'session' : 'boot'
   }
 
-  /** `stops`: the service manager also ends a peer that it has started. Throws REQUEST_INVALID and SERVICE_FAILED. */
+  /**
+   * Uninstalls the service. With `stops`, the service manager also stops the peer if it started it. Throws
+   * REQUEST_INVALID and SERVICE_FAILED.
+   */
   async remove({ stops = false } = {}): Promise<{ name: string; file: string }> {
     const { name, file, remove, disable } = await this.needInstalled()
     await this.run(stops ? remove : disable)

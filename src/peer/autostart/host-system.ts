@@ -12,7 +12,7 @@ import { type ServiceCommand, serviceCommand } from './stable-command.ts'
 import type { Machine } from './system-services.ts'
 
 export interface HostSystem {
-  /** `assumesSystemd` saves starting a process, for a caller that only looks for files. */
+  /** Describes this machine. `assumesSystemd` skips running `systemctl`, for callers that only look for files. */
   machine(options?: { assumesSystemd: boolean }): Promise<Machine>
   command(): ServiceCommand
   /** Returns the standard output. Throws SERVICE_FAILED. */
@@ -52,7 +52,7 @@ export const hostSystem: HostSystem = {
       })
     }),
   async launch([program = '', ...args]) {
-    // The working directory of a process cannot be deleted on Windows.
+    // Run it in the user's home, because Windows cannot delete a directory while it is a process's working directory.
     const child = spawn(program, args, { cwd: homedir(), detached: true, stdio: 'ignore' })
     await new Promise((resolve, reject) => child.once('spawn', resolve).once('error', reject)).catch((error) => {
       throw new NodeError('SERVICE_FAILED', `${program} cannot be started: ${sentenceOf(error)}`, { cause: error })

@@ -24,7 +24,7 @@ export function sudoUser(): Owner | undefined {
   try {
     return process.getuid?.() === 0 && uid > 0 ? accountOf(uid) : undefined
   } catch {
-    // The variable was inherited from another system, as in a container.
+    // SUDO_UID names no account here. It was inherited from another system, as in a container.
     return undefined
   }
 }

@@ -79,7 +79,8 @@ function systemd({ uid, userHome }: Machine, { home, command, owner }: ServiceOp
   const scope = forSystem ? [] : ['--user']
   const control = (...words: string[]) => ['systemctl', ...scope, ...words]
   const folder = forSystem ? '/etc/systemd/system' : `${userHome}/.config/systemd/user`
-  // systemd refuses quotes and backslashes in the path of the program, and does not unescape `$` there.
+  // systemd refuses quotes and backslashes in a program's path, and does not unescape `$` there. Start such a program
+  // through a shell, which makes its path an ordinary argument.
   const shell = /['"\\$\p{Cc}]/u.test(command[0] ?? '') ? ['/bin/sh', '-c', 'exec "$@"', 'potluck'] : []
   return {
     name,
@@ -172,20 +173,20 @@ ${words.map((word) => `    <string>${markup(word)}</string>`).join('\n')}
         ?.replace(/&lt;/g, '<')
         .replace(/&gt;/g, '>')
         .replace(/&amp;/g, '&'),
-    // launchd loads the files in LaunchAgents and LaunchDaemons at login or boot, unless they are disabled. Over SSH
-    // the domain may not exist.
+    // launchd loads the files in LaunchAgents and LaunchDaemons at login or boot, unless they are disabled. Ignore a
+    // failure to enable the job, because over SSH the launchd domain may not exist.
     enable: [['/bin/sh', '-c', `launchctl enable ${domain}/${name} || true`]],
     switchedOff: {
       command: ['launchctl', 'print-disabled', domain],
       output: new RegExp(`"${RegExp.escape(name)}" => (disabled|true)`),
     },
     disable: [],
-    // An earlier version of the job may still be loaded.
+    // Unload first, because an earlier version of the job may still be loaded.
     start: [['/bin/sh', '-c', `${unload}; exec launchctl bootstrap ${domain} "$1"`, name, file]],
     stop,
     remove: stop,
     ...(forSystem && { runsAsRoot: (text) => !text.includes('<key>UserName<') }),
-    // A job stays loaded after its process has stopped.
+    // Check the job's state, because a job stays loaded after its process has stopped.
     status: ['/bin/sh', '-c', `launchctl print ${domain}/${name} | grep -q 'state = running'`],
     needsLogin: !forSystem,
     log,

@@ -5,7 +5,10 @@ import { windowsProgram } from '../../base/platform.ts'
 import { NodeError } from '../home/errors.ts'
 
 const runKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Run'
-/** Task Manager's switch: 12 bytes, of which the first is odd for a disabled item. An item without a value is enabled. */
+/**
+ * Where Task Manager records whether a startup item is enabled. Each value has 12 bytes, and the first is odd for a
+ * disabled item. An item without a value is enabled.
+ */
 const approvedKey = 'HKCU\\Software\\Microsoft\\Windows\\CurrentVersion\\Explorer\\StartupApproved\\Run'
 
 interface LoginOptions {
@@ -32,7 +35,7 @@ interface LoginItem {
 export function windowsLoginItem({ name, userHome, home, command, installId }: LoginOptions): LoginItem {
   const file = win32.join(userHome, 'AppData', 'Local', 'potluck', `${name}.js`)
   const log = win32.join(home, 'service.log')
-  // The launcher cannot replace its process on Windows to set the number of file threads.
+  // Set the size of the thread pool here, because on Windows the launcher cannot replace its own process to do so.
   const start = `set UV_THREADPOOL_SIZE=16&& ${[...command, '--home', home].map(quoted).join(' ')} start --no-create --log text >>${quoted(log)} 2>&1`
   const [host, flags] = [windowsProgram('wscript'), ['//B', '//E:JScript']]
   const atLogin = [quoted(host), ...flags, quoted(file)].join(' ')

@@ -15,7 +15,10 @@ export function isResticLock(key: string): boolean {
   return /^locks\/[^/]+$|\/locks\/[0-9a-f]{64}$/.test(key)
 }
 
-/** True if writing the object would replace a version or a file. Writing `a/b` replaces a file `a` by a directory. */
+/**
+ * True if writing the object would replace a version or a file. Writing `a/b` replaces a file `a` by a directory.
+ * Overwriting one of restic's lock files does not count.
+ */
 export async function displaces(nodes: Nodes, { top }: State, versions: KeyVersions): Promise<boolean> {
   const { names } = versions.place
   const isLock = isResticLock(versions.key)

@@ -42,8 +42,8 @@ export function noiseWithAes(init: NoiseInit): (components: NoiseComponents) => 
 }
 
 /**
- * Encrypts or decrypts the messages of one direction, in order. Each key is derived from the one before, and the first
- * from that of Noise.
+ * Encrypts or decrypts the messages of one direction, in order. The first key is derived from Noise's transport key,
+ * and each later key from the one before.
  */
 export class AesDirection {
   readonly #nonce = Buffer.alloc(12)

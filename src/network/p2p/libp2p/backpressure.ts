@@ -53,7 +53,8 @@ class InboundGate {
     this.#connection = connection
     this.#clock = deps.clock
     this.#gates = deps.gates
-    // The muxer has handled the event by now. Pausing inside the event that delivers bytes has no effect.
+    // The muxer's listener has already run, so the backlog includes this message. Pause in a microtask, because pausing
+    // inside the event that delivers bytes has no effect.
     connection.addEventListener('message', () => {
       if (!this.#isPaused && this.#isOver(1)) queueMicrotask(() => this.#isPaused || this.#update())
     })
@@ -69,7 +70,7 @@ class InboundGate {
     if (!this.#isPaused && readStatus === 'paused') this.#connection.resume()
   }
 
-  /** Whether more is waiting than this fraction of the limit. */
+  /** Whether the backlog, in ended streams or in bytes, exceeds the fraction `part` of its limit. */
   #isOver(part: number): boolean {
     let ended = 0
     for (const { direction, remoteWriteStatus } of this.#muxer.streams)

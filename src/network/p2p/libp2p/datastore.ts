@@ -150,7 +150,8 @@ export class TableDatastore extends BaseDatastore {
 
   #set(name: string, value: Uint8Array | undefined): void {
     this.#pending.set(name, value)
-    // Every DHT lookup updates address timestamps. While the peer is idle, that is not worth waking a disk.
+    // Every DHT lookup updates address timestamps in the peer store. That is not worth waking a disk, so while this
+    // peer is idle, schedule the flush for when it becomes active again.
     if (this.#activity?.isIdle && name.startsWith(peersPrefix)) {
       this.#stopWaiting ??= this.#activity.onResume(() => void this.flush())
       return

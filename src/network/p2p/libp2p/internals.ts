@@ -163,7 +163,7 @@ export function decodeFramesWith(muxer: StreamMuxer, decoder: FrameDecoder): voi
   decoding.decoder = decoder
 }
 
-/** How a stream sends its frames: it can be replaced. */
+/** A yamux stream, with the replaceable method that sends its frames. */
 export interface FramedStream {
   sendFrame: (header: FrameHeader, data?: Uint8ArrayList) => boolean
 }
@@ -214,7 +214,7 @@ export interface KadTable {
   }
 }
 
-/** Where kad-dht reports the peers that are named in an answer, as events of the type 'peer'. */
+/** The part of kad-dht that emits a 'peer' event for each peer that a response names. */
 export interface KadResponses {
   safeDispatchEvent(type: string, init: { detail: PeerInfo }): boolean
 }
@@ -225,7 +225,7 @@ interface KadMessage {
   closer?: unknown[]
 }
 
-/** Where kad-dht answers a request of another peer; it can be replaced. */
+/** The part of kad-dht that answers other peers' requests. Its method can be replaced. */
 export interface KadRpc {
   handleMessage(peer: Libp2pPeerId, message: KadMessage): Promise<KadMessage | undefined>
 }
@@ -239,7 +239,7 @@ export type Gossip = GossipSub & {
   readonly status: { heartbeatTimeout?: NodeJS.Timeout }
 }
 
-/** Does gossipsub's periodic work once. Its own timers for that are stopped. */
+/** Stops gossipsub's own timers, and runs its periodic scoring and heartbeat once. */
 export async function runHeartbeat(gossip: Gossip): Promise<void> {
   clearTimeout(gossip.status.heartbeatTimeout)
   clearInterval(gossip.score._backgroundInterval)

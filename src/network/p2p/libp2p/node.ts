@@ -191,7 +191,8 @@ function servicesOf(
 
 function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pInit['connectionManager']> {
   return {
-    // libp2p would refuse newcomers when it is full: connections/limit.ts closes the least useful connection instead.
+    // libp2p refuses new connections at its limit, so set that higher than ours. At our limit, connections/limit.ts
+    // closes the least useful connection instead.
     maxConnections: most + networkLimits.handshakesMax,
     inboundConnectionThreshold: networkLimits.connectionsInPerSecond,
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
@@ -206,7 +207,8 @@ function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pIn
   }
 }
 
-// By default a second ping fails at once while the first waits for its answer, and a busy machine looks dead.
+// Allow concurrent pings. By default a second ping fails at once while the first waits for its answer, which makes a
+// busy machine look dead.
 const pingOptions = {
   maxInboundStreams: networkLimits.pingStreamsMax,
   maxOutboundStreams: networkLimits.pingStreamsMax,
@@ -256,6 +258,6 @@ const gossipOptions = {
   fallbackToFloodsub: false,
   maxInboundDataLength: networkLimits.gossipPacketBytesMax,
   maxOutboundBufferSize: networkLimits.gossipQueueBytesMax,
-  // Many peers on one machine, or behind one NAT, are normal here.
+  // Do not penalize peers that share an IP address: many peers on one machine, or behind one NAT, are normal here.
   scoreParams: { IPColocationFactorWeight: 0 },
 }

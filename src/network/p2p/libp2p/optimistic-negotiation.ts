@@ -31,7 +31,10 @@ export class ExpectedReply {
     this.#expected = expected
   }
 
-  /** Returns the data after the reply, empty until that is complete. Throws PROTOCOL_UNSUPPORTED on a mismatch. */
+  /**
+   * Returns the data that follows the reply, or no bytes while the reply is incomplete. Throws PROTOCOL_UNSUPPORTED if
+   * the reply is not the expected one.
+   */
   rest(data: Uint8Array | Uint8ArrayList): Uint8Array | Uint8ArrayList {
     if (this.#done) return data
     this.#seen.append(data)
@@ -50,7 +53,10 @@ export class ExpectedReply {
   }
 }
 
-/** With a single security protocol there is nothing to negotiate: the first proposal counts as accepted. */
+/**
+ * Starts the security handshake without waiting for the peer to accept the proposed protocol, and checks the reply when
+ * it arrives. Does nothing unless this peer has exactly one security protocol.
+ */
 export function secureOptimistically<C extends MultiaddrConnection>(connection: C, upgrader: Upgrader): C {
   if (upgrader.getConnectionEncrypters().size !== 1) return connection
   const inner = rawStream(connection)
@@ -104,7 +110,7 @@ function withOptimisticOpen(muxer: StreamMuxer): StreamMuxer {
 function openOptimistically(stream: Stream, protocol: string): Stream {
   const proposal = Buffer.concat([header, line(protocol)])
   compareReply(stream, new ExpectedReply(proposal))
-  // libp2p negotiates only streams without a protocol.
+  // Setting the protocol makes libp2p skip its own negotiation.
   stream.protocol = protocol
   stream.send(proposal)
   return stream

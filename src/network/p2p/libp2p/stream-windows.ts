@@ -16,7 +16,8 @@ import { decodeFramesWith, type FramedStream, onNewStream, roundTripsOf } from '
 
 const leastRoundTripMs = 10
 
-// A window larger than the buffer lets a fast sender overrun a reader that has paused, and the stream is reset.
+// Keep the read buffer larger than the window. Otherwise a fast sender could overflow the buffer of a paused reader,
+// which resets the stream.
 const windows = {
   maxStreamWindowSize: networkLimits.streamWindowBytes,
   maxReadBufferLength: 2 * networkLimits.streamWindowBytes,

@@ -32,7 +32,7 @@ export class TcpTransport {
   readonly #random: Random
   readonly #door: Pick<Door, 'intercept'> | undefined
   readonly #ports = new WeakMap<Connection, number>()
-  /** WebSocket shares this limit. */
+  /** Limits concurrent inbound handshakes. The WebSocket transport uses the same limiter. */
   readonly handshakes = new HandshakeLimiter()
   #components: Components | undefined
   #tcp: Transport | undefined
@@ -42,7 +42,7 @@ export class TcpTransport {
     this.#random = deps.random
   }
 
-  /** What libp2p is given as a transport. */
+  /** Creates the transport that libp2p uses. */
   attach(components: Components): Transport {
     const plain = tcp()(components)
     this.#components = components
@@ -79,7 +79,8 @@ export class TcpTransport {
   ): Promise<Connection> {
     if (!this.#components) throw new NetError('DIAL_FAILED', 'this peer is not on the network yet')
     const { upgrader } = this.#components
-    // Node.js destroys a socket when its signal aborts, however long it has been connected.
+    // Node.js destroys a socket when its signal aborts, even long after it has connected. So give it a signal that
+    // follows the caller's only until the dial ends.
     const { controller, detach } = linkedController(signal)
     const how = { signal: controller.signal, upgrader: withRole(withFewerRoundTrips(upgrader), roleNow) }
     try {

@@ -9,7 +9,10 @@ import { free } from '../../../base/bytes.ts'
 import { networkLimits } from '../limits.ts'
 import { rawStream, socketOf } from './internals.ts'
 
-/** Frees the buffers after writing them. That is safe because the cipher allocates every large one for this write. */
+/**
+ * Batches the connection's writes, and frees each large buffer after writing it. Freeing is safe because the cipher
+ * allocated that buffer for this write alone.
+ */
 export function coalesceWrites<C extends MultiaddrConnection>(connection: C): C {
   const socket = socketOf(connection)
   rawStream(connection).sendData = (data) => {

@@ -30,8 +30,9 @@ export interface Observed {
 }
 
 /**
- * Moves a retry to another local port. A NAT remembers a failed attempt for minutes, and drops a new one between the
- * same ports. The outer port is predictable only where the NAT preserves ports, so elsewhere nothing changes.
+ * Returns the address and local port for a retry from `port`. A retry needs a new port because a NAT remembers a failed
+ * attempt for minutes, and drops a new one between the same ports. Returns `observed` unchanged if no port is given, or
+ * if the NAT does not preserve ports, since the new external port would be unpredictable.
  */
 export function movedToPort(observed: Observed, port: number | undefined): Observed {
   const outer = tcpEndpoint(observed.address)

@@ -36,7 +36,7 @@ export interface PunchStarter extends PunchSide {
 /** How the direct connection was made: by an ordinary dial, or by a hole punch after `tries` attempts. */
 export type Punched = { way: 'dialed' } | { way: 'punched'; tries: number }
 
-/** The starting side. Throws DIAL_FAILED after the last try, else what the stream throws. */
+/** Runs the starting side. Throws DIAL_FAILED if every attempt fails. An error on the stream is thrown at once. */
 export async function startPunch(
   { clock, side }: { clock: Clock; side: PunchStarter },
   options: Abortable = {},
@@ -47,7 +47,7 @@ export async function startPunch(
   let failure: unknown
   for (let tries = 1; tries <= networkLimits.punchTries; tries++) {
     const { addresses, halfWayMs } = await agree(clock, side, options)
-    // By then our SYNC has arrived, and the other side dials.
+    // Wait half a round trip, until our SYNC reaches the other side, so that both sides dial at the same moment.
     await sleep(clock, halfWayMs, options.signal)
     try {
       await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'server', signal), options)

@@ -187,7 +187,8 @@ export class Puncher {
     }
   }
 
-  // Two peers that connected to each other at once would both start as servers: the one with the smaller id leads.
+  // Whether our running hole punch takes precedence over this peer's request. Two peers that connected to each other at
+  // once both start one, each as the server. The one with the smaller PeerId continues.
   #leads(peer: PeerId): boolean {
     return this.#starting.has(peer) && this.#node.peerId.toString() < peer
   }
@@ -260,8 +261,9 @@ export class Puncher {
     }
   }
 
-  // Reuses a pending dial across attempts. A NAT remembers a connection's first SYN, and if the other side was first,
-  // it drops a new SYN between the same ports as forged. Only the dial's role may change, until it has connected.
+  // Starts a dial, or reuses the pending one from an earlier attempt. A NAT remembers a connection's first SYN, and if
+  // the other side was first, it drops a new SYN between the same ports as forged. A reused dial takes the new
+  // attempt's role, unless it has already connected.
   #dialOn(peer: PeerId, to: Multiaddr, how: Dialing): Promise<void> {
     const key = `${how.localPort} ${to}`
     const running = this.#dials.get(key)
@@ -283,8 +285,9 @@ export class Puncher {
     return dial.done
   }
 
-  // A refused dial means that the NAT lets it through, but the other peer is not dialing right now. If that holds for
-  // both sides and the latency is low, their dials never cross, so the server side listens instead.
+  // Dials, and retries when refused. A refusal means that the NAT let the dial through, but the other peer was not
+  // dialing at that moment. On a fast link the two sides' dials may never overlap, so after `punchRefusalsMax` refusals
+  // the server side listens instead.
   async #dialOne(
     peer: PeerId,
     to: Multiaddr,

@@ -8,7 +8,7 @@ import { isSameIpv6Network } from '../ip.ts'
 import { isWebSocket } from '../websocket/address.ts'
 
 export interface AnnouncedParts {
-  /** What libp2p would announce, which is without unverified addresses. With `/p2p/` tail. */
+  /** The addresses that libp2p would announce, with `/p2p/` tail. It omits unverified ones. */
   believed: readonly Multiaddr[]
   /** Listen addresses, reachable or not. */
   listening: readonly Multiaddr[]
@@ -45,7 +45,8 @@ export function announcedAddresses(
     ...other.filter((address) => !isLocalAddress(address)),
     ...webSocket.slice(0, 1),
     ...other.filter(isLocalAddress),
-    // An interface has many temporary addresses in one network, which would crowd the relays out of invites and claims.
+    // Keep one IPv6 address per network and port. An interface has many temporary addresses in one network, which would
+    // crowd the relays out of invites and claims.
     ...ipv6.filter((address, at) => !ipv6.slice(0, at).some((before) => isAlias(before, address))),
     ...[...found.values()].filter(isRelayed),
     ...rendezvous,

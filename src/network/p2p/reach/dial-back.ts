@@ -101,7 +101,7 @@ export function ownAddresses(named: readonly string[], observed: string, interfa
     const isNear = isLocalIp(host) && isLocalIp(observed) && shareNetwork(interfaces, host, observed)
     if (host === observed || isNear) found.add(text)
   }
-  // A router may forward the same port to the peer.
+  // Also try each port at the observed IP address, because a router may forward that port to the peer.
   const family = observed.includes(':') ? 'ip6' : 'ip4'
   for (const port of ports) found.add(`/${family}/${observed}/tcp/${port}`)
   return [...found].slice(0, networkLimits.dialBackAddressesMax)

@@ -33,7 +33,7 @@ export interface ReachOptions {
   alwaysRelay: boolean
   /** Bytes per second that this peer relays at most; 0 is no limit. */
   relayRate: number
-  /** The settings `relay.peers` and `relay.connections`. */
+  /** The setting `relay.peers`: the peers that get a member's relay limits in the open network, or `all`. */
   relayPeers?: readonly string[]
   relayConnections?: number
 }
@@ -44,7 +44,10 @@ export interface Reachable {
   limitRelaying(bytesPerSecond: number): void
   /** The status of this peer's relay server. */
   relaying(): RelayStatus
-  /** Relays that this peer uses, and peers that it relays for: a reservation ends with its connection. */
+  /**
+   * The relays that this peer uses, and the peers that it relays for. Their connections must stay open, because a
+   * reservation ends with its connection.
+   */
   relayPeers(): PeerId[]
   /** For each peer that answered a dial-back with its time, how far its clock is ahead of ours. */
   clocksAheadMs(): number[]

@@ -27,7 +27,7 @@ export interface ReachabilityDeps {
   canDialBack: (peer: PeerId) => boolean
   /** Asks the other side to dial these addresses. Throws if it did not. */
   ask: (connection: Connection, addresses: readonly string[], signal: AbortSignal) => Promise<DialBackAnswer>
-  /** Whether the peers that are asked may lie: in the open network. */
+  /** True in the open network, where the peers that are asked may lie. */
   strangers: boolean
   /** Filled with the addresses at which others reached this peer. */
   confirmed: Multiaddr[]
@@ -37,7 +37,7 @@ export interface ReachabilityDeps {
 }
 
 interface Answer extends DialBackResult {
-  /** How far the other's clock is ahead of ours, if it told the time. */
+  /** How far the other peer's clock is ahead of ours. Undefined if it did not send its time. */
   aheadMs: number | undefined
   dueMs: number
   /** Failures in a row. */
@@ -147,8 +147,8 @@ export class Reachability extends WakeableWorker {
       const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
       const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
       const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures }
-      // One failure after a success may only mean that a machine was busy. Believing it at once would make all peers
-      // that this one relays for look for other relays.
+      // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
+      // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
       const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
       this.#answers.set(peer, isFirstFailure ? { ...before, ...known } : { observed, worked, ...known })
     } catch (error) {
@@ -164,7 +164,8 @@ export class Reachability extends WakeableWorker {
     const { confirmed, onChange, strangers } = this.#deps
     const { results } = this
     const listens = own.length > 0
-    // Without connections the last verdict stays: this peer needs a relay again as soon as one is back.
+    // Keep the last verdict while there are no results, as when all connections are lost. A peer that needed a relay
+    // then asks for one as soon as it is connected again.
     const verdict = results.length === 0 && listens ? this.#verdict : verdictOf(results, { listens, strangers })
     const worked = confirmedAddresses(results, { own, strangers }).slice(0, networkLimits.confirmedAddressesMax)
     const change = { verdict: verdict !== this.#verdict, addresses: worked.join() !== confirmed.join() }
@@ -174,7 +175,10 @@ export class Reachability extends WakeableWorker {
   }
 }
 
-/** The delay after failed dial-backs. It starts short: a busy machine may fail once, and relaying needs a success. */
+/**
+ * The delay before retrying a failed dial-back. It starts short, because a busy machine may fail once, and this peer
+ * relays for others only after a success (unless it is a hub).
+ */
 function retryDelayMs(failures: number): number {
   return backOffMs(failures, { firstMs: networkTimes.reachRetryFirstMs, mostMs: networkTimes.reachRetryMs })
 }
@@ -183,7 +187,7 @@ function nearness({ remoteAddr }: Connection): number {
   return isLocalAddress(remoteAddr) ? 1 : 0
 }
 
-/** The first half of an IPv4 address, or of the network part of an IPv6 one. */
+/** Groups connections by network: returns the first 16 bits of the remote IPv4 address, or 32 bits for IPv6. */
 function networkOf(connection: Connection | undefined): string {
   const ip = connection && ipOfAddress(connection.remoteAddr)
   if (!ip) return ''

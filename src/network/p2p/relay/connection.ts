@@ -22,7 +22,7 @@ export function circuitConnection(
   const { seconds, bytes } = most
   const endMs = clock.monotonicMs() + (seconds ?? 0) * 1000
   const left: ConnectionLimits = {}
-  // Spreading an object with a getter would read it only once.
+  // Define getters, so that each read gives the current remainder. Spreading them in would evaluate them only once.
   const define = (name: keyof ConnectionLimits, get: () => number | bigint) =>
     Object.defineProperty(left, name, { get, enumerable: true })
   if (seconds !== undefined) define('seconds', () => Math.max(0, Math.round((endMs - clock.monotonicMs()) / 1000)))
@@ -32,7 +32,7 @@ export function circuitConnection(
 }
 
 class CircuitConnection extends AbstractMultiaddrConnection {
-  /** A relay's limit applies to each direction separately. */
+  /** Counted separately from `receivedBytes`, because a relay's limit applies to each direction. */
   sentBytes = 0
   receivedBytes = 0
   readonly #stream: Stream

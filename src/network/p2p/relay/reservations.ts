@@ -37,7 +37,10 @@ export interface ReservationsDeps {
   isChosen?: (peer: PeerId) => boolean
   /** Whether this peer needs any relay now. */
   isNeeded: () => boolean
-  /** Connected hubs with WebSocket. Their clients may be unable to dial TCP, so even a reachable peer needs them. */
+  /**
+   * The connected hubs that listen on WebSocket. Their clients may be unable to dial TCP, so this peer keeps a
+   * reservation at these hubs even if it can be dialed.
+   */
   bridges?: () => PeerId[]
   /** Reservations were added or removed. */
   onChange: () => void
@@ -74,7 +77,7 @@ export class Reservations extends WakeableWorker {
     return reservations.size === 0 && this.#lastWhy ? `${count}; ${this.#lastWhy}` : count
   }
 
-  /** A connection has closed, and its reservation with it. */
+  /** Called when a connection closes. Drops the reservation that was made on it, if any. */
   lost(connection: Connection): void {
     const relay = remotePeerOf(connection)
     if (this.#deps.reservations.get(relay)?.connection === connection.id) this.#drop(relay)
@@ -106,8 +109,9 @@ export class Reservations extends WakeableWorker {
   }
 
   /**
-   * Relays to request reservations from: public ones first, which peers elsewhere reach too. They replace relays of the
-   * local network even if there are enough of those.
+   * The relays to request reservations from. Chosen relays and `bridges` come first. Others are added only if this peer
+   * needs a relay and has no chosen, unlimited one. Among those, public relays are preferred because peers elsewhere
+   * can reach them, and are also asked in order to replace local ones.
    */
   #relaysToAsk(nowMs: number): PeerId[] {
     const { reservations, isChosen, isNeeded } = this.#deps

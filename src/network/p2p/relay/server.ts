@@ -79,7 +79,7 @@ export class RelayServer {
   readonly #deps: RelayServerDeps
   readonly #termsOf: TermsOf
   readonly #stop = new AbortController()
-  /** Monotonic time at which each reservation expires, and where it came from. */
+  /** For each peer with a reservation: the monotonic time of its expiry, and the site and transport of the request. */
   readonly #reservations = new Map<PeerId, { endMs: number; site: string; isWebSocket: boolean }>()
   /** The number of open circuits per peer, per source site (`limitedSiteOf`), and per `RelayTerms` object. */
   readonly #circuits = new Map<string | RelayTerms, number>()
@@ -127,7 +127,7 @@ export class RelayServer {
     await this.serve(false)
   }
 
-  /** The last connection to a peer has closed. */
+  /** Drops a peer's reservation. Called when the last connection to that peer has closed. */
   lost(peer: PeerId): void {
     this.#reservations.delete(peer)
   }
@@ -187,7 +187,8 @@ export class RelayServer {
     this.#dropExpired()
     const target = this.#directConnectionTo(to, connection)
     if (!this.#reservations.has(to) || !target) return await hop.refuse(circuitStatus.noReservation, { signal })
-    // A circuit is unlimited if either end is trusted: a browser cannot be listed, as its identity changes each visit.
+    // A circuit is unlimited if either end is trusted. Requiring both would exclude browsers, which cannot be listed in
+    // `relay.peers` because their identity changes with each visit.
     const terms = this.#termsOf(to).circuit ? this.#termsOf(from) : this.#termsOf(to)
     const site = limitedSiteOf(connection)
     const taken = Math.max(this.#circuits.get(terms) ?? 0, 2 * (this.#circuits.get(site) ?? 0))
@@ -277,7 +278,10 @@ export class RelayServer {
     }
   }
 
-  /** Logs the cause, since both ends see only a reset. It logs once, so that strangers cannot fill the log. */
+  /**
+   * Warns that a circuit was cut off at its byte limit, since both ends see only a reset. It warns only once, so that
+   * strangers cannot fill the log.
+   */
   #warnOfLimit(sender: PeerId): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
@@ -286,7 +290,8 @@ export class RelayServer {
     )
   }
 
-  // Skips the requester's own connection: a peer that asks for itself is looking for a clone of its identity.
+  // Finds a direct connection to `peer` other than the requester's own. A peer that asks to be connected to itself is
+  // looking for another machine with its identity (own-copy.ts).
   #directConnectionTo(peer: PeerId, asking: Connection): Connection | undefined {
     const all = this.#deps.connectionManager.getConnections()
     return all.find(

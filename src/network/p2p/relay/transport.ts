@@ -46,11 +46,11 @@ export interface CircuitComponents {
 /** A reservation at a relay, through which others reach this peer. */
 export interface Reservation {
   relay: PeerId
-  /** Id of the connection that it was made on, and ends with. */
+  /** The ID of the connection on which the reservation was made. The reservation ends when that connection closes. */
   connection: string
   /** The relay's addresses, with its `/p2p/` tail. */
   addresses: Multiaddr[]
-  /** Monotonic time at which it is renewed, and at which it ends. */
+  /** The monotonic time at which to renew the reservation, before it expires at `endMs`. */
   renewMs: number
   endMs: number
   /** The relay limits its circuits too much for transferring content. */

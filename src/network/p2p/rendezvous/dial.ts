@@ -56,7 +56,8 @@ export async function dialThrough(
     signal.throwIfAborted()
     const code = codeOf(error)
     if (isCutOff(dht)) throw new RendezvousFailure('blocked')
-    // hyperdht reports two symmetric NATs as a plain abort. The sign is that it failed before punching began.
+    // hyperdht reports two symmetric NATs as a plain abort. Assume that cause if our own NAT is symmetric and the
+    // attempt failed before punching began.
     if (dht.randomized && !isPunching && code?.startsWith('HOLEPUNCH_')) throw new RendezvousFailure('symmetric')
     throw new RendezvousFailure(code === 'PEER_NOT_FOUND' || code === 'PEER_CONNECTION_FAILED' ? 'absent' : 'unpunched')
   }

@@ -6,7 +6,10 @@ export const rendezvousLimits = {
   attemptMs: 50_000,
   /** Concurrent connection attempts. Each is a lookup in the DHT, and may open hundreds of sockets. */
   attemptsMax: 8,
-  /** Backoff after a failed attempt, during which dials to that peer fail at once. A peer that wakes up dials us. */
+  /**
+   * Backoff after a failed attempt, during which dials to that peer fail at once. It can be long, because a peer that
+   * comes back online dials us.
+   */
   retry: { firstMs: 1_000, mostMs: 120_000 },
   /**
    * Attempts by a machine that joins or recovers: the machine that it dials may have only just turned the rendezvous
@@ -14,7 +17,7 @@ export const rendezvousLimits = {
    */
   visitTries: 4,
   visitRetryMs: 2_000,
-  /** Routers forget an idle UDP mapping after as little as 30 s. */
+  /** The interval of keep-alive packets. Routers forget an idle UDP mapping after as little as 30 s. */
   keepAliveMs: 10_000,
   /** Delay between searches for a symmetric NAT's port. A join needs two in a row; hyperdht's default is 20 s. */
   randomPunchMs: 2_000,

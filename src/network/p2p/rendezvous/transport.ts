@@ -97,7 +97,10 @@ export class RendezvousTransport implements Transport {
     })
   }
 
-  /** Applies a setting and closes the previous one's connections. Throws RENDEZVOUS_UNAVAILABLE before any change. */
+  /**
+   * Applies a setting, and closes the connections made under the previous one. If hyperdht does not load, throws
+   * RENDEZVOUS_UNAVAILABLE and changes nothing.
+   */
   async change(setting: string): Promise<void> {
     if (setting === this.#setting) return
     if (setting !== 'off') loadHyperDht()
@@ -139,7 +142,10 @@ export class RendezvousTransport implements Transport {
     throw new NetError('LISTEN_FAILED', `cannot listen on a rendezvous address; ${networkAdvice.seeRendezvous}`)
   }
 
-  /** The attempt continues after the dial times out. libp2p then receives the connection through its upgrader. */
+  /**
+   * Starts a connection attempt, or joins the running one. The attempt continues if this dial times out, and libp2p
+   * then receives the connection through its upgrader.
+   */
   async dial(address: Multiaddr, { signal }: DialTransportOptions): Promise<Connection> {
     const session = this.#session
     const key = parseRendezvous(address.toString())?.key
@@ -189,7 +195,8 @@ export class RendezvousTransport implements Transport {
     server.listen(keyPair).catch((error) => {
       if (!stop.signal.aborted) this.#deps.log.warn(`the rendezvous did not start: ${sentenceOf(error)}`)
     })
-    // A machine that started without a network would otherwise be announced only five minutes after it has one.
+    // While this machine is announced nowhere, announce it as soon as a DHT node is found. Otherwise a machine that
+    // started offline would be announced only five minutes after it comes online.
     dht.on('add-node', () => server.relayAddresses.length === 0 && server.refresh())
     const address = multiaddr(rendezvousAddress(Buffer.from(keyPair.publicKey).toString('base64url'), nodes))
     return { dht, server, address, stop, attempts: new Map(), failed: new Lru(limits.membersMax) }

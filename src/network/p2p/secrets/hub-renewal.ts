@@ -118,7 +118,7 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     })
   }
 
-  /** The secret was replaced. */
+  /** Called after the cluster secret was replaced. */
   changed(): void {
     this.wake()
   }

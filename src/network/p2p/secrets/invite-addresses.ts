@@ -13,8 +13,9 @@ export function worksElsewhere(address: string): boolean {
 }
 
 /**
- * `own` and the result end in `/p2p/ID`. Addresses that work from other networks come before private ones. Within each
- * of these classes, every member's best address comes before any member's second best.
+ * An invite's additional addresses: the inviter's rendezvous, then other members' addresses. Addresses that work from
+ * other networks come before private ones. Within each of these classes, every member's best address comes before any
+ * member's second best. The addresses in `own` and in the result end in `/p2p/ID`.
  */
 export function furtherAddresses(own: readonly string[], others: readonly PeerInfo[]): string[] {
   const networks = new Set(own.map(networkOf))

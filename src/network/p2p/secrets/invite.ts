@@ -176,7 +176,7 @@ function findBody(text: string): Uint8Array {
 function checkedBody(text: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64url')
   const body = new Uint8Array(bytes.subarray(0, -checksumBytes))
-  // Node's decoder ignores spare bits: encoding again shows them.
+  // Node's decoder ignores the unused bits of the last character. Encode again and compare, to detect damage there.
   const whole = bytes.toString('base64url') === text && bytes.byteLength > checksumBytes
   return whole && checksumOf(body).equals(bytes.subarray(-checksumBytes)) ? body : undefined
 }

@@ -13,7 +13,9 @@ export const rotationLimits = {
    * `rotationLimits.generationsAheadMax`.
    */
   generationsSkippedMax: 16,
-  /** Number and total length of an invite's additional addresses. The invite must still fit into a QR code. */
+  /**
+   * The most additional addresses in an invite. With the next limit, it keeps the invite small enough for a QR code.
+   */
   inviteFurtherMax: 4,
   inviteFurtherCharactersMax: 800,
   /** Maximum length of an encoded invite. */

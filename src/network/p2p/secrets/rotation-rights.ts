@@ -12,8 +12,8 @@ export function formFor(roles: Roles, rotation: Rotation, peer: PeerId): 'secret
   if (!roles.hasRoles) return rotation.members.includes(peer) ? 'secret' : undefined
   const role = rotation.excluded.includes(peer) ? undefined : roles.roleOf(peer)
   if (role === 'storage') return rotation.roles && 'storage'
-  // If only the rotation lists the peer as storage, one ledger is out of date. Withhold the secret: a promotion
-  // causes another rotation anyway.
+  // If the rotation lists the peer as storage and our ledger does not, either our ledger or the author's is out of
+  // date. Withhold the secret: if the peer was promoted, that causes another rotation anyway.
   return role === undefined || rotation.roles?.storage.includes(peer) ? undefined : 'secret'
 }
 
@@ -41,7 +41,10 @@ export interface RotateRequest {
   keepsTickets?: boolean
 }
 
-/** The exclusions and ticket invalidation of `lost` that `winner` lacks and that must be repeated, if any. */
+/**
+ * The request for a further rotation after `lost` was replaced by `winner`. It repeats the exclusions and the
+ * invalidation of tickets that `winner` lacks. Undefined if there is nothing to repeat.
+ */
 export function leftUndone(lost: Rotation, winner: Rotation): RotateRequest | undefined {
   const named = [...winner.members, ...(winner.roles?.storage ?? [])]
   const exclude = lost.generation === winner.generation ? lost.excluded.filter((peer) => named.includes(peer)) : []

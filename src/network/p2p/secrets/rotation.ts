@@ -101,7 +101,10 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   readonly #upToDate = new Set<PeerId>()
   /** Set if our rotation lost to a concurrent one that lacks its exclusions or its invalidation of tickets. */
   #toRepeat: RotateRequest | undefined
-  /** Per former admin, the generation of its rotation that we refused. Machines that adopted it need a higher one. */
+  /**
+   * For each former admin, the generation of its rotation that we refused. Our next rotation must have a higher
+   * generation, or machines that adopted the refused one would ignore ours.
+   */
   readonly #refused = new Map<PeerId, number>()
   /** Since when the secret has not matched the roles. */
   #mismatchSinceMs: number | undefined
@@ -118,7 +121,7 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const answer = (request: Uint8Array, from: PeerId) => this.#answer(request, from)
     this.#calls = await openCalls(this.#deps, { protocol, answer })
     const stopPeers = this.#deps.network.onPeer(({ peer, connected }) => {
-      // A reconnecting peer may have been restored from a backup with an older secret.
+      // Offer the secret again to a peer that reconnects: it may have been restored from a backup with an older one.
       if (connected && (this.#upToDate.delete(peer) || this.#ledger.hasRoles)) this.wake()
     })
     const stopLedger = this.#ledger.onChange(() => this.wake())
@@ -268,7 +271,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
   }
 
   /**
-   * Records a former admin's rotation so that ours outranks it. Once per author, or it could force endless rotations.
+   * If a former admin made this rotation, records its generation so that our next rotation outranks it. This happens
+   * only once per author, who could otherwise force endless rotations, and only within `generationsSkippedMax`.
    */
   #noteFormerAdmin({ by, generation }: Rotation, held: Secrets): void {
     const isFormer = this.#ledger.roleOf(by) !== 'admin' && this.#ledger.wasAdmin(by, 0)
@@ -291,7 +295,8 @@ export class Rotations extends WakeableWorker implements AsyncDisposable {
     const calls = this.#calls
     if (!calls || !this.#rotationFor(peer)) return false
     try {
-      // The peer needs the roles to check the author, and to know whom it may give the secret.
+      // Sync the ledger first. The peer needs the roles to check the rotation's author, and to know to whom it may pass
+      // the secret on.
       if (this.#ledger.hasRoles) await this.#ledger.syncWith(peer, options)
       const [held, signed] = [this.#held(), this.#rotationFor(peer)]
       if (!held || !signed) return false

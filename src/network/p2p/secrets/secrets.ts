@@ -94,7 +94,7 @@ export function keysOf({ kind, bytes }: ClusterKey): ClusterKeys {
   return kind === 'member' ? deriveKeys(bytes) : hubKeys(bytes)
 }
 
-/** An invite for a member, or for a hub. Throws NOT_A_MEMBER: a hub can only invite hubs. */
+/** An invite for a member, or for a hub. Throws NOT_A_MEMBER if a hub or a storage machine tries to invite a member. */
 export function inviteLine(
   secrets: Secrets,
   { hub, ...rest }: { hub: boolean } & Omit<Invite, 'key' | 'generation'>,
@@ -183,7 +183,7 @@ export function outranks(rank: Rank, held: Rank): boolean {
 export const secretShape = exactBytes('secret', secretBytes)
 export const peers = (what: string) => list(what, peerId, limits.membersMax)
 
-/** Omits a map's undefined fields, so that its encoding matches that of potluck versions that do not know them. */
+/** Omits a map's undefined fields, so that it is encoded exactly as in potluck versions that lack those fields. */
 export function withoutNulls<T extends object>(shape: Shape<T>): Shape<Optional<T>> {
   const defined = (map: unknown) =>
     Object.fromEntries(Object.entries(map as object).filter(([, value]) => value !== null && value !== undefined))

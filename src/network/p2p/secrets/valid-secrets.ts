@@ -61,7 +61,10 @@ export class ValidSecrets implements Admission {
     return true
   }
 
-  /** The HMAC for the secret shared with `to` comes first, then the newest: older potluck versions check only two. */
+  /**
+   * This peer's proof of membership: one HMAC per valid secret. Older potluck versions check only the first two, so the
+   * secret with which `to` last connected comes first, and then the others from newest to oldest.
+   */
   proof(to?: PeerId): Uint8Array | undefined {
     // A storage machine has no member key. Other peers admit it by the ledger and ignore its proof.
     if (this.#secrets.current.kind === 'storage') return new Uint8Array(limits.proofBytes)

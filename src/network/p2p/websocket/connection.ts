@@ -11,7 +11,10 @@ import { NetError } from '../errors.ts'
 import { networkLimits } from '../limits.ts'
 import { webSocketEndpoint } from './address.ts'
 
-/** A message is delivered only when it is complete, so a large one would hold up pings on a slow link. */
+/**
+ * The largest WebSocket message that is sent. A message is delivered only when it is complete, so a large one would
+ * hold up pings on a slow link.
+ */
 const sentMessageBytesMax = 64 * 1024
 
 /** Used by client and server. `maxPayload` limits what a stranger can make this peer buffer before any handshake. */

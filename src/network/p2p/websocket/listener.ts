@@ -36,7 +36,10 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
   readonly #upgrader: Upgrader
   readonly #stop = new AbortController()
   readonly #sockets = new Set<Socket>()
-  /** Ends each socket's wait for the upgrade. Keyed by address, because TLS replaces the socket object. */
+  /**
+   * For each socket that has not upgraded to WebSocket yet, a function that cancels its timeout and frees its handshake
+   * slot. Keyed by address, because TLS replaces the socket object.
+   */
   readonly #waiting = new Map<string, () => void>()
   #bound: { server: Server; address: Multiaddr; port: number } | undefined
 
@@ -138,8 +141,8 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
 }
 
 /**
- * A proxied client's private IP address is replaced by a name under `.invalid`. Per-site limits can still distinguish
- * the client, but it is never treated as local.
+ * A client's multiaddr. If a proxied client has a private IP address, that is replaced by a name under `.invalid`, so
+ * that per-site limits still distinguish the client but it is never treated as local.
  */
 function addressOf({ ip, isProxied }: Client, { remotePort = 0 }: Socket): Multiaddr {
   const isHidden = isProxied && isLocalIp(ip)

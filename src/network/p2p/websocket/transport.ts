@@ -29,7 +29,7 @@ export class WebSocketTransport implements Transport {
     this.#deps = deps
   }
 
-  /** Why a listener has failed. libp2p keeps only the message, and ignores a failure of IPv6. */
+  /** Why a listener has failed. It is kept here because libp2p keeps only the message, and ignores IPv6 failures. */
   get failure(): WebSocketListener['failure'] {
     return this.#listeners.find(({ failure }) => failure)?.failure
   }
