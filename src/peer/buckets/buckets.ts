@@ -113,7 +113,7 @@ class FolderBucket extends BucketReads implements Bucket {
   }
 
   annotate: Bucket['annotate'] = async ({ key, versionId, bypasses, ...annotations }) => {
-    // A tag can make a lifecycle rule apply.
+    // An append-only key must not change tags, because a tag can make a lifecycle rule delete the object.
     if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
     let result: ObjectInfo | DeleteMarker | undefined

@@ -80,7 +80,10 @@ export class ServedFolders {
     return [...names].sort()
   }
 
-  /** Whether a key can read the folder that is open here under this name. A plain and a private one can share a name. */
+  /**
+   * Whether a key can read the folder that is open here under this name. A plain and a private folder can share a name,
+   * so `private` says which is meant. If several private folders have the name, the key must cover them all.
+   */
   coversOpen(
     grant: Grant,
     { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },

@@ -27,7 +27,7 @@ interface LifecycleDeps {
   log: Log
 }
 
-/** The last pass over a bucket. `nextMs`: nothing in that state expires earlier. */
+/** The last pass over a bucket. No version in its `state` expires before `nextMs`. */
 interface Pass {
   rules: readonly LifecycleRule[]
   state: State
@@ -110,7 +110,10 @@ export class Lifecycle implements Worker {
   }
 }
 
-/** The versions of a key that its next commit deletes, newest first, and when the next one will expire. */
+/**
+ * Returns the expired versions of a key to delete in one commit, newest first. `laterMs` is the earliest time at which
+ * one of the skipped versions may become due.
+ */
 async function dueIn(
   versions: KeyVersions,
   rules: readonly LifecycleRule[],
@@ -124,7 +127,8 @@ async function dueIn(
   for await (const version of versions.all()) {
     const expiry = expiryOf(rules, { ...version, sizeBytes: version.content.sizeBytes, rank: rank++, isOnlyVersion })
     if (!expiry) continue
-    // A current version only gets a delete marker, which a lock allows.
+    // Locks are checked only for older versions. Expiring the current one just adds a delete marker, which a lock
+    // allows.
     if (!asker.hasPassed(expiry) || (version.id !== latest.id && protectionOf(version, asker)))
       found.laterMs = Math.min(found.laterMs, Math.max(expiry.untilMs, (rank > 1 && version.retention?.untilMs) || 0))
     else if (found.due.push(version) >= bucketLimits.expiredTogether) break

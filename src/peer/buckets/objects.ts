@@ -72,7 +72,10 @@ export interface Bucket {
    * never had versioning can delete only its current version, and throws BUCKET_STATE for any other.
    */
   deleteVersion(write: VersionWrite & Pick<ObjectWrite, 'check'>): Promise<ObjectInfo | DeleteMarker | undefined>
-  /** Changes what is given, and returns the version as `head` would. Throws LOCKED, and what `requireLockable` throws. */
+  /**
+   * Changes the given annotations (tags, retention or legal hold), and returns the version as `head` would. Throws
+   * LOCKED, and the errors of `requireLockable`.
+   */
   annotate(write: VersionWrite & Annotations): Promise<ObjectInfo | DeleteMarker | undefined>
   /**
    * Throws REQUEST_INVALID for a lock in a bucket without Object Lock, and LOCK_INVALID for a date in the past or

@@ -129,7 +129,10 @@ export class Uploads implements Worker {
       throw new NodeError('UPLOADS_FULL', 'the disk of the machine that runs potluck is too full for this upload')
   }
 
-  /** Durable when it resolves. Replaces a part with the same number. The content must be leased until then. */
+  /**
+   * Records a part durably, replacing any part with the same number. The caller must hold a lease on the content until
+   * this resolves.
+   */
   putPart(
     folder: OpenFolder,
     upload: Upload,
@@ -169,7 +172,7 @@ export class Uploads implements Worker {
     return 'removes abandoned uploads'
   }
 
-  /** Also removes roots that a crash has left without an upload. */
+  /** Discards abandoned uploads, and releases the roots of parts that a crash has left without an upload. */
   async step(signal: AbortSignal): Promise<StepResult> {
     const rooted = this.#deps.store.pins.names(rootPrefix).map((name) => name.split('/')[1]!)
     for (const id of new Set([...this.#all().map((upload) => upload.id), ...rooted])) {
@@ -184,7 +187,7 @@ export class Uploads implements Worker {
     return { next: 'later', delayMs: uploadLimits.sweepMs }
   }
 
-  /** Rows and IDs hold whole milliseconds. */
+  /** The current time, rounded down because rows and IDs store whole milliseconds. */
   get #nowMs(): number {
     return Math.floor(this.#deps.clock.nowMs())
   }

@@ -35,12 +35,12 @@ export class PairingCodes {
     return this.#unused().flatMap(({ terms, expiresMs }) => (nowMs < expiresMs ? [terms.name] : []))
   }
 
-  /** Whether somebody may still be about to scan a code. */
+  /** Whether the listener must stay open because an unused code is still valid or has only recently expired. */
   get needListener(): boolean {
     return this.#unused().some(({ expiresMs }) => this.#deps.clock.nowMs() < expiresMs + deviceLimits.afterExpiryMs)
   }
 
-  /** Replaces an unused code for the same name. */
+  /** Creates a code, and invalidates any unused code for the same device name. */
   create(terms: KeyTerms, expiresMs: number): string {
     for (const earlier of this.#unused()) if (earlier.terms.name === terms.name) earlier.state = 'replaced'
     const code = Buffer.from(this.#deps.random.bytes(deviceLimits.codeBytes)).toString('base64url')
@@ -49,7 +49,7 @@ export class PairingCodes {
     return code
   }
 
-  /** Runs `pair` at most once with success; if it fails, the code stays valid. Throws PAIRING_REFUSED. */
+  /** Uses up the code `text` and runs `pair`. If `pair` fails, the code can be used again. Throws PAIRING_REFUSED. */
   async use<T>(text: string, pair: (terms: KeyTerms) => Promise<T>): Promise<T> {
     const code = this.#codes.get(sha256Text(text))
     if (!code) throw refused('unknown')

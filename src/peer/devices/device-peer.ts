@@ -71,7 +71,10 @@ export function devicePeer(access: Access): Peer {
   return methods as unknown as Peer
 }
 
-/** `given` are all positional arguments, and then the options. Progress is not reported, since it can name local paths. */
+/**
+ * Checks and runs one operation for a device. `given` has every positional argument, followed by the options. Progress
+ * is not reported, since it can name local paths.
+ */
 async function* perform(outer: Access, { name, operation }: (typeof table)[number], given: unknown[]): AsyncGenerator {
   const fields = Object.keys(operation.positional.fields)
   const { signal: own, onProgress: _progress, ...options } = (given[fields.length] ?? {}) as Args
@@ -116,7 +119,8 @@ function requireRelative({ name: _name, ...args }: Args): void {
 /** Opens a folder if the device's grant allows it. The refusal does not reveal whether the folder exists. */
 async function openFolder({ peer, grant, signal }: Access, name: unknown, use: Use): Promise<OpenFolder> {
   const denied = new NodeError('ACCESS_DENIED', `this device has no access to a folder '${name}'`)
-  // Operations also accept `./name/` and a folder's directory. The name that is checked must be the one that they use.
+  // Accept only a bare folder name. Operations also resolve `./name/` and a folder's directory, so they could otherwise
+  // use a different folder than the one checked here.
   if (typeof name !== 'string' || isAbsolute(name) || folderName(name) !== name) throw denied
   return await peer.served.run({ signal }, async (signal) => {
     const folder = await peer.served.open(grant, name, 'read', { signal }).catch((error: unknown) => {

@@ -79,7 +79,10 @@ export class Devices implements Worker, AsyncDisposable {
     this.#codes = new PairingCodes(deps)
   }
 
-  /** Gives the peer a way to open the listener. It is open afterwards if devices are paired; a failure is logged and retried. */
+  /**
+   * Starts serving devices, with `open` as the function that opens the listener. If devices are already paired, the
+   * listener is opened now; a failure is logged and retried.
+   */
   async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
     const { keys } = this.#deps
     this.#open = open

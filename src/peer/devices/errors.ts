@@ -43,7 +43,10 @@ const replacements: Partial<Record<AnyErrorCode, string>> = {
   TIMED_OUT: 'this took too long; try again later',
 }
 
-/** The error to show to a device. It keeps a `CodedError`'s code, and logs a withheld message that has no substitute. */
+/**
+ * The error to show to a device. A `CodedError` keeps its code. If the code is in neither `passedOn` nor
+ * `replacements`, the message is logged and the device gets a generic one.
+ */
 export function deviceError(error: unknown, log: Log): Error {
   if (error instanceof DeviceError) return error
   const { code, message } = describeError(error)

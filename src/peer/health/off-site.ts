@@ -58,7 +58,8 @@ function lackOf(
   const what = `${count} ${isPrivate ? 'private ' : ''}${kind}${count === 1 ? ' has' : 's have'}`
   const subject = name === undefined ? what : `${isNamesake ? 'a second, unencrypted' : 'the'} folder ${name} has`
   const isExcepted = name !== undefined && except.includes(name)
-  // An accepted lack is not a finding. For a pin, `plain` and `excluded` have no remedy: it cannot be made private.
+  // An accepted lack does not become a finding. For a pin, the causes `plain` and `excluded` are accepted because their
+  // remedies, such as making it private, exist only for folders.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
   const word = name === undefined ? 'NAME' : shellWord(name)
   const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
@@ -70,7 +71,7 @@ function lackOf(
     except.length > 0
       ? "or, if the folder needs no off-site copy, add its name to those in the setting 'offsite.except', with commas between them"
       : `or, if the folder needs no off-site copy, run 'potluck config offsite.except ${word}'`
-  // For `excluded`, the only zone with copies may be the off-site one.
+  // For `excluded`, do not say "no off-site copy": the only zone with copies may be the off-site one.
   const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
   const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {

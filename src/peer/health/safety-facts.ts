@@ -28,7 +28,7 @@ export async function safetyFacts(
 ): Promise<SafetyFacts> {
   const { members, pins } = components
   if (members.standing !== 'member') return { replicas: undefined, waiting: undefined, folders: [], machines: 0 }
-  // No member answers a machine that is not admitted, so every query would time out.
+  // If this machine is not admitted, return without querying: no member would answer, so every query would time out.
   const exclusion = missingAdmission(components)
   if (exclusion) return { replicas: pins.summary(), waiting: undefined, folders: [], machines: 0, exclusion }
   const { readable, vault: everybody } = components.circles
@@ -69,7 +69,7 @@ export async function safetyFacts(
     ...(vault ? [vault.shortage(asked)] : []),
   ])
   const waiting = jointShortage(shortages)
-  // Only plain content is examined, because the groups of private folders do not say which folder they belong to.
+  // Look for lost files only in plain content: the groups of private folders do not say which folder they belong to.
   const down = isStorage ? undefined : shortages[0]?.down
   const lost = down ? await lostContent({ components, folders }, down, options) : []
   const [replicas, sealed] = [pins.summary(), vault?.summary()]

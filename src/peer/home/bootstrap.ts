@@ -4,10 +4,7 @@ import { NodeError } from './errors.ts'
 
 export const publicBootstrap = 'public'
 
-/**
- * The defaults of Kubo 0.40.1 (FallbackBootstrapPeers in boxo's autoconf), without a second address of the last peer,
- * for QUIC.
- */
+/** The defaults of Kubo 0.40.1 (FallbackBootstrapPeers in boxo's autoconf), without the last peer's QUIC address. */
 export const publicBootstrapAddresses: readonly string[] = [
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa',

@@ -12,7 +12,7 @@ export interface Certificate {
   x509: X509Certificate
 }
 
-/** Undefined if none is configured. Throws CONFIG_INVALID. */
+/** Returns undefined if no certificate is configured. Throws CONFIG_INVALID. */
 export async function readCertificate(settings: TlsSettings): Promise<Certificate | undefined> {
   if (!settings['tls.cert'] && !settings['tls.key']) return undefined
   const read = async (name: keyof TlsSettings): Promise<Buffer> => {

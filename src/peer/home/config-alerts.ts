@@ -7,8 +7,9 @@ const alertFormats = ['json', 'ntfy', 'slack', 'mattermost', 'discord', 'gotify'
 export type AlertFormat = (typeof alertFormats)[number]
 
 export interface AlertsConfig {
-  /** This URL and `alerts.heartbeat` may contain secrets. An empty value turns the feature off. */
+  /** May contain a secret. If empty, no alerts are posted. */
   readonly 'alerts.url': string
+  /** May contain a secret. If empty, no heartbeat is sent. */
   readonly 'alerts.heartbeat': string
   readonly 'alerts.format': 'auto' | AlertFormat
   /** Milliseconds. */
@@ -21,7 +22,7 @@ const urlCharactersMax = 2_000
 /** The error does not repeat the value, which may be a secret. */
 function alertUrl(value: unknown): string {
   if (value === '' || value === 'off') return ''
-  // The URL parser would drop line breaks and tabs silently.
+  // Reject whitespace and control characters first, because the URL parser would silently drop line breaks and tabs.
   const url = typeof value === 'string' && /^https?:\/\/[^\s\p{Cc}]+$/iu.test(value) ? URL.parse(value) : null
   if (url && url.href.length <= urlCharactersMax) return url.href
   throw invalid(

@@ -42,7 +42,7 @@ export function domainName(value: unknown): string {
   throw invalid('a host name without a scheme, port or wildcard, such as s3.example.org')
 }
 
-/** Rejects relative paths, because the peer's working directory differs from that of the command that sets them. */
+/** Rejects relative paths, because the peer and the command that sets a path have different working directories. */
 export function absolutePath(value: unknown): string {
   if (typeof value === 'string' && (value === '' || isAbsolute(value))) return value
   throw invalid('an absolute path')

@@ -27,7 +27,7 @@ export const zoneKeys = {
     fallback: [],
     explain: 'folders that this machine reports as safe without a copy in a second zone, separated by commas',
     show: (names: readonly string[]): string => names.join(', '),
-    // Names of folders may have spaces.
+    // Split only at commas, because folder names may contain spaces.
     parse: (value: unknown): string[] => {
       const names = typeof value === 'string' ? value.split(',') : value
       if (

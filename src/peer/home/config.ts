@@ -50,10 +50,12 @@ export interface Config
   readonly api: string
   readonly 'api.published': boolean
   readonly gateway: string
-  /** `s3`, `webdav` and `devices` are HOST:PORT, or empty if the listener is off. */
+  /** HOST:PORT, or empty if the listener is off. */
   readonly s3: string
   readonly 's3.domain': string
+  /** HOST:PORT, or empty if the listener is off. */
   readonly webdav: string
+  /** HOST:PORT, or empty if the listener is off. */
   readonly devices: string
   readonly 'devices.url': string
   readonly 'tls.cert': string

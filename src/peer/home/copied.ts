@@ -35,8 +35,8 @@ interface CopyDeps {
 export async function noticeCopy({ home, store, random, log }: CopyDeps): Promise<void> {
   const places = store.table('home')
   const catalog = await stat(home.at('catalog/data.mdb'), { bigint: true })
-  // With coarse timestamps, as on FAT, a duplicate can have the same change time. So compare the inode there too, even
-  // if unstable inodes cause false alarms.
+  // Compare the inode if the file system keeps inodes stable. Also compare it if timestamps are coarse, as on FAT, even
+  // though unstable inodes then cause false alarms: there a duplicate can have the same change time.
   const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
   const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
   const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })

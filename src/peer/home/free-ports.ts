@@ -15,9 +15,9 @@ const portsIn = (value: string | readonly string[]): number[] =>
   [value].flat().map((address) => Number(portPattern.exec(address)?.[0] ?? 0))
 
 /**
- * The peer must not be running. Ports that the user has set are kept. `beside` has the settings of other home
- * directories: their ports are avoided even if their peers are not running, and the first one supplies the host
- * addresses. Returns the settings that were saved.
+ * Chooses free ports, and returns the settings that it saved. The peer must not be running. Ports that the user has set
+ * are kept. `beside` has the settings of other home directories, whose ports are avoided even if their peers are not
+ * running. The hosts to listen on are copied from its first entry.
  */
 export async function chooseFreePorts(home: Home, beside: readonly Config[] = []): Promise<Ports> {
   // An existing peer in the default home directory keeps its ports, because others already know them.

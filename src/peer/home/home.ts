@@ -60,7 +60,10 @@ export class Home {
     return diskSpace(this.path)
   }
 
-  /** True if the directory does not exist or has none of potluck's files. Other errors show when it is opened. */
+  /**
+   * True if the directory does not exist or has none of potluck's files. False if it cannot be listed for another
+   * reason; opening it then reports the error.
+   */
   async isMissing(): Promise<boolean> {
     const own = ['catalog', 'blocks', 'config.json', 'identity.key', 'cluster.key', 'lock', changeFile]
     return await readdir(this.path).then(

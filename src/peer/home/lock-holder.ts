@@ -48,7 +48,7 @@ export async function siteOf(home: Home): Promise<string | undefined> {
     const hardware = await programOutput('/usr/sbin/ioreg', ['-rd1', '-c', 'IOPlatformExpertDevice'])
     return hardware?.match(/"IOPlatformUUID" = "([\w-]+)"/)?.[1]
   }
-  // A mapped network drive resolves to a UNC path.
+  // A real path with a drive letter is local, because a mapped network drive resolves to a UNC path.
   if (platform.name === 'win32')
     return /^[a-z]:/i.test(await fs.realpath(home.path).catch(() => '')) ? 'local drive' : undefined
   const { type, remote } = await fileSystemAt(home.path)
@@ -98,9 +98,10 @@ export async function startOf(pid: number): Promise<string | undefined> {
   }
   const [stat, boot] = await Promise.all([readProc(`${pid}/stat`), bootId()])
   if (stat === undefined || boot === undefined) return undefined
-  // The command name may contain spaces and parentheses. The start time is in ticks since boot.
+  // Split only after the command name, which may contain spaces and parentheses. The start time is in ticks since boot,
+  // so the boot ID is appended to it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [state, threads, started] = [fields[0], Number(fields[17]), fields[19]]
-  // The remaining threads of a zombie may still be writing.
+  // A zombie counts as ended only once its other threads are gone, since they may still be writing.
   return state === 'Z' && threads <= 1 ? '' : `${started}@${boot}`
 }

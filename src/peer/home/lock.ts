@@ -16,7 +16,10 @@ import { startPulse } from './pulse.ts'
 
 const retryMs = 100
 const recoveryMs = 10
-/** Without hard links a lock is empty for a moment. One that stays incomplete for this long is damaged. */
+/**
+ * How long to wait for an incomplete lock file before treating it as damaged. On a disk without hard links, a new lock
+ * file is empty for a moment.
+ */
 const incompleteMs = 2_000
 
 const retry = sharingRetry()
@@ -129,7 +132,7 @@ async function readIfPresent(path: string): Promise<string | undefined> {
     return await retry(() => readFile(path, 'utf8'))
   } catch (error) {
     if (codeOf(error) !== 'ENOENT') throw error
-    // A dangling symbolic link occupies the name, too.
+    // A dangling symbolic link also blocks the name. Treat it as an empty file, so that it is removed as stale.
     return (await fs.lstat(path).catch(() => undefined))?.isSymbolicLink() ? '' : undefined
   }
 }

@@ -21,7 +21,7 @@ export async function startPulse(path: string): Promise<(() => Promise<void>) | 
       })
     })
   } catch {
-    // Some FUSE drivers leave a regular file behind.
+    // Some FUSE drivers leave a regular file behind when they fail to create the socket, so remove it.
     await rm(path, { force: true }).catch(() => {})
     return undefined
   }

@@ -18,7 +18,7 @@ const addressesMax = 12
 type Reach = 'indirect' | 'anywhere' | 'ip6' | 'network' | 'machine'
 const reaches: readonly Reach[] = ['indirect', 'anywhere', 'ip6', 'network', 'machine']
 
-/** Undefined for a relayed address: relays need the cluster's key, which a kit lacks. */
+/** Classifies an address. Undefined for a relayed one: using a relay needs the cluster's key, which a kit lacks. */
 function reachOf(text: string): Reach | undefined {
   if (text.includes('/p2p-circuit')) return undefined
   if (!/^\/(ip[46]|dns\w*)\//.test(text) || !isAddress(text)) return 'indirect'

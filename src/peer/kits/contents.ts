@@ -32,7 +32,7 @@ export interface Contents {
   trash: KitFolder[]
   /** Folders that cannot be restored at all, as sentences. */
   problems: string[]
-  /** Private folders of the cluster that the kit was never meant to open. */
+  /** The number of the cluster's private folders that the kit was never meant to open. */
   others: number
 }
 
@@ -58,7 +58,8 @@ export function contentsOf(survey: Survey, nowMs: number, { isLockedOnly = false
     if (hasLocks && !isRemoved) withLocks.add(name)
     if (isLockedOnly || isDefined || (hasGroups && !isRemoved)) found.push(folder)
     else if (isRemoved && folder.answers.some(({ folders }) => folders.get(id)?.hasTrash !== false)) trash.push(folder)
-    // Report only recent folders as missing. An older one may have been removed, and the record of that expired.
+    // Report only recently created folders as missing. An older one may have been removed so long ago that the record
+    // of its removal has expired.
     else if (!isRemoved && nowMs - statement.atMs < times.removalsKeptMs) unknown.push(name)
   }
   const owed = locked.filter(Boolean).length

@@ -31,7 +31,10 @@ const addressLists = message(
 const shownKey = (folder: string, peer: PeerId): string => `key-shown/${folder}/${peer}`
 const addressesKey = (kit: string): string => `kit-addresses/${kit}`
 
-/** Records whether a folder's recovery key was shown. Never throws, because the key must be shown even then. */
+/**
+ * Records whether a folder's recovery key was shown. Never throws, because the key must be shown even if the record
+ * cannot be written.
+ */
 export async function noteKey({ components }: Peer, folder: string, isShown: boolean): Promise<void> {
   await components.records.put(shownKey(folder, components.members.self), shownFlags.encode(isShown)).catch(() => {})
 }

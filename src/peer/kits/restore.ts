@@ -74,7 +74,10 @@ async function chosenRendezvous({ config, flags, home }: KitsDeps): Promise<stri
   return rendezvous !== 'off' || flags?.rendezvous !== undefined ? rendezvous : (await readSettings(home)).rendezvous
 }
 
-/** Throws RECOVERY_INCOMPLETE unless a restore from the holders that answer, and would survive, would be complete. */
+/**
+ * Runs a drill. Throws RECOVERY_INCOMPLETE unless everything could be restored from the holders that answer and that
+ * the drill does not assume lost.
+ */
 export async function checkKit(
   deps: KitsDeps,
   typed: string,
@@ -94,7 +97,7 @@ export async function checkKit(
     publishedHere(deps.needOnline()),
   ])
   const findings = without.length > 0 ? await deps.findings(options) : []
-  // Without an off-site copy, all remaining machines could be lost together.
+  // Fail the drill if the off-site copy has ended, since all remaining machines could then be lost together.
   for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
   const advice = `the kit gets no new keys until you run 'potluck kit confirm ${id}' on a machine that can still read the folders`

@@ -60,10 +60,16 @@ export interface Survey {
   holders: KitHolder[]
 }
 
-/** Far more than the ledger and heads of any household, and little enough to keep in memory. */
+/**
+ * The size limit of one holder's survey answer. It is far more than the ledger and heads of any household need, and
+ * small enough to keep in memory.
+ */
 const surveyBytesMax = 256 * 1024 * 1024
 
-/** Requests a folder from one holder, or its survey answer without `folder`. Throws what `knock` and `read` throw. */
+/**
+ * Requests `folder` from one holder. If `folder` is omitted, requests the holder's survey answer instead. Throws the
+ * errors of `knock` and `read`.
+ */
 export async function ask<T>(
   { kit, visitor, isDrill, clock, signal }: Visiting,
   { address, folder }: { address: string; folder?: string },
@@ -104,7 +110,8 @@ export async function surveyHolders(visiting: Visiting, key: KitKey, addresses: 
     const address = addresses[at]!
     return one.status === 'fulfilled' ? { address, peerId: one.value.peer } : { address, why: whyOf(one.reason) }
   })
-  // One report of a revocation is enough: holders that still serve the kit have not received the revocation yet.
+  // Fail if any holder reports the kit as revoked: those that still serve it have not received the revocation yet. If
+  // only locked states are wanted, continue as long as some holder has answered.
   const revoked = failures.find((error) => error instanceof RevokedError)
   if (revoked && (!visiting.isLockedOnly || answers.length === 0)) throw revoked
   if (answers.length === 0) throw unanswered(failures, holders)
@@ -145,7 +152,8 @@ async function readAnswer(
 ): Promise<Answer> {
   const [graph, folders] = [new Graph(), new Map<string, Holding>()]
   let frames: RecoveryFrame[] = []
-  // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders.
+  // A holder sends its ledger first, and closes the stream if it cannot read the records that list the folders. So if
+  // the stream fails after the ledger has shown this kit, report that likely cause, unless it was a timeout.
   const explained = (error: unknown): never => {
     if (codeOf(error) === 'TIMED_OUT' || !kitIn(graph.state, key)) throw error
     const why = `that machine knows this kit, but did not list its folders (${sentenceOf(error)}); a machine that offers no storage space cannot list them`

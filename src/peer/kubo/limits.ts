@@ -14,7 +14,10 @@ export const rpcLimits = {
 export const requestLimits = {
   /** Pinning Service API requests that one machine stores. All are kept in memory. */
   requestsMax: 10_000,
-  /** API requests for one CID: half of the pin requests that a pin may have, so that the user can still pin it. */
+  /**
+   * The most API requests for one CID. Each uses one of the pin's cluster pin requests, so this is half of their limit,
+   * which leaves room for the user to pin the CID too.
+   */
   perCidMax: 32,
   /** The size of one request's JSON body. */
   bodyBytesMax: 16 * 1024,

@@ -18,8 +18,8 @@ export interface RpcContext {
 /** Throws REF_INVALID, REQUEST_INVALID, and ROLE_REFUSED on a storage machine. */
 export async function resolveIpfsPath({ deps, caller, signal }: RpcContext, path: string): Promise<Ref> {
   const ref = path.startsWith('/ipns/') ? path : formatRef(parseRef(path))
-  // A caller with an access key must not even learn that a private folder has the content. A caller with the API token
-  // gets the error below, before the CID is revealed to other machines.
+  // For a caller with an access key, ignore private folders: it must not even learn that one has the content. A caller
+  // with the API token gets the error below instead, before the CID is revealed to other machines.
   const { space, ...resolved } = await deps.peer.reading.resolve(ref, {
     signal,
     isAnonymous: caller.keyId !== undefined,

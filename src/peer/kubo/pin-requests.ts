@@ -19,8 +19,9 @@ export type RequestStatus = Verdict & { request: ServiceRequest }
 interface Entry {
   request: ServiceRequest
   readonly content: string
-  /** The monotonic time of the next attempt. The next field caches a 'pinned' verdict for listings. */
+  /** The monotonic time of the next attempt. */
   dueMs: number
+  /** Caches a 'pinned' verdict for listings. */
   pinned?: { verdict: Verdict; untilMs: number } | undefined
 }
 
@@ -115,7 +116,7 @@ export class PinRequests {
     const { requestsMax, perCidMax } = requestLimits
     const content = contentKey(cid)
     const same = [...this.#entries.values()].filter((entry) => entry.content === content)
-    // A replaced request stays for a while, and must not make its replacement exceed the limits.
+    // Allow one extra request when replacing: the old one stays for a while, and must not block its replacement.
     const slack = old ? 1 : 0
     if (this.#entries.size >= requestsMax + slack)
       throw new NodeError('REQUESTS_FULL', `this machine keeps at most ${requestsMax} pin requests; remove some first`)

@@ -157,7 +157,10 @@ export function unpin({ deps, caller, signal }: RpcContext, cid: CID): Promise<u
   })
 }
 
-/** Resolves without private folders, so that a pin's CID finds the pin even if a private folder has the same file. */
+/**
+ * Returns a context in which paths resolve without private folders, so that a pin's CID finds the pin even if a private
+ * folder has the same file.
+ */
 function asAnonymous(context: RpcContext): RpcContext {
   return { ...context, caller: { ...context.caller, keyId: '' } }
 }

@@ -19,7 +19,10 @@ export class HomeListener implements AsyncDisposable {
     return this.#current?.listening.address
   }
 
-  /** Until this is called, as in a peer without servers, the setting has no effect. Throws API_FAILED. */
+  /**
+   * Supplies the function that opens the listener, and applies the setting. Before this call the setting has no effect,
+   * and a peer without servers never makes it. Throws API_FAILED.
+   */
   async start(listen: Listen, setting: string): Promise<void> {
     this.#listen = listen
     await this.apply(setting)

@@ -43,7 +43,9 @@ export interface LinksDeps extends ReceivingDeps {
   random: Random
 }
 
-/** 128 bits. They are written in base32, because some programs cut punctuation off the end of a URL. */
+/**
+ * The length of a link's secret. It is written in base32, because some programs cut punctuation off the end of a URL.
+ */
 const secretBytes = 16
 
 export class Links extends WakeableWorker implements PeerLinks {
@@ -220,11 +222,11 @@ export class Links extends WakeableWorker implements PeerLinks {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock } = this.#deps
     for (const { secret } of this.#kept.all()) {
-      // It may have been removed since this step began.
+      // Read the link again, because it may have been removed since this step began.
       const link = this.#kept.get(secret)
       if (!link) continue
-      // The local clock may be wrong, so it only disables a link. Deleting needs proof that the time has passed,
-      // because the content may be stored nowhere else.
+      // Expiry by the local clock, which may be wrong, only disables a link. Delete the link only once it has expired
+      // by proven time, because its content may be stored nowhere else.
       const periodMs = (link.expiresMs ?? link.madeMs) - link.madeMs
       const provenMs =
         (this.#deps.peer.online?.components.pins.passed.expiredBeforeMs(periodMs) ?? -Infinity) + periodMs

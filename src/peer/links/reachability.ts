@@ -122,7 +122,8 @@ export class LinkReachability {
       const given = answers.decode(await withDeadline(this.#deps.clock, linkTimes.linkAskMs, 'asking a member', ask))
       const isOutside = !relayed && !isLocalIp(ipIn(remote) ?? '127.0.0.1')
       const tries = places.map((place, at) => ({ place, by: nameOf(peer), isOutside, opened: given[at] === true }))
-      // A member in another network cannot reach a local network address, whatever the firewall does.
+      // Ignore failed probes of a local network address by a member that is outside or relayed. From another network
+      // that address is unreachable anyway, so the failure says nothing about firewalls.
       return tries.filter(({ place, opened }) => opened || place.for !== 'home' || !(isOutside || relayed))
     } catch {
       return []

@@ -70,7 +70,10 @@ export class Receiving {
     this.#links = links
   }
 
-  /** `ref` is a folder with a path in it, which need not exist yet. Throws REF_NOT_FOUND, TARGET_EXISTS and REQUEST_INVALID. */
+  /**
+   * Builds the destination of a new upload link. `ref` is a folder's name, optionally followed by a directory that need
+   * not exist yet. Throws REF_NOT_FOUND, TARGET_EXISTS and REQUEST_INVALID.
+   */
   async inboxAt(ref: string, maxBytes: number, signal: AbortSignal): Promise<Inbox> {
     if (!Number.isSafeInteger(maxBytes) || maxBytes < 1)
       throw new NodeError('REQUEST_INVALID', 'the size limit of an upload link must be at least one byte')

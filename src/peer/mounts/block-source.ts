@@ -134,8 +134,9 @@ export class BlockSource implements AsyncDisposable {
   }
 
   /**
-   * Fetches in a separate session. A session gives up on an unresponsive holder sooner than a patient read should, so a
-   * stalled fetch is retried. A prompt failure is final, since all holders have answered.
+   * Fetches in a separate session. With `wait.isPatient`, a fetch that stalled before it failed is retried, because a
+   * session gives up on an unresponsive holder before the longer timeout. A failure without a stall is final, since all
+   * holders have answered.
    */
   async #fetchAlone<T>(cid: CID, wait: Wait, work: (block: Block) => T): Promise<T> {
     for (;;)

@@ -48,7 +48,10 @@ export class MountChild {
     })
   }
 
-  /** Notifies the child that the folder has changed. Changes during a notification are coalesced into one more. */
+  /**
+   * Notifies the child that the folder has changed. All changes that occur while a notification is in progress result
+   * in a single further notification.
+   */
   async changed(): Promise<void> {
     if (this.#untold++ > 0) return
     while (this.#untold > 0) {

@@ -16,7 +16,7 @@ import { FileRanges } from './file-ranges.ts'
 export interface MountContentDeps {
   clock: Clock
   store: Pick<Store, 'cache' | 'gc' | 'garbage'>
-  /** Decides whether reads wait longer for a holder that has paused. If omitted, they never do. */
+  /** Decides whether reads wait longer for a holder that has paused. If omitted, all reads use the short timeout. */
   patienceFor?: ((folder: () => OpenFolder) => Patience) | undefined
 }
 

@@ -37,7 +37,8 @@ export async function awaitFolder(deps: FindFolderDeps, row: MountRow, signal: A
 export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: AbortSignal): Promise<OpenFolder> {
   const folders = deps.needFolders()
   await folders.private.current()
-  // In a conversion, the plain folder closes before the private one takes over.
+  // When a folder is made private, the plain one closes before the private one takes over. If neither is open, let that
+  // hand-over finish first.
   if (!openFolderOf(deps, row)) await folders.conversions.move(row.folderId, signal)
   for await (const { ids } of openFolderOf(deps, row) ? [] : folders.known({ signal }))
     if (ids.includes(row.folderId)) await folders.attach(typedIdOf(row.folderId), signal)

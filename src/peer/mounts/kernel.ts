@@ -29,7 +29,7 @@ export async function isPotluckMount(path: string): Promise<boolean> {
   return (await systemMounts()).findLast((one) => one.path === path)?.isPotluck === true
 }
 
-/** Leaves the mounts of other programs alone. Throws MOUNT_BUSY and MOUNT_FAILED. */
+/** Unmounts `path`. Does nothing unless it is a potluck mount. Throws MOUNT_BUSY and MOUNT_FAILED. */
 export async function unmount(path: string, { force }: { force: boolean }): Promise<void> {
   if (!(await isPotluckMount(path))) return
   const [program, ...flags] =

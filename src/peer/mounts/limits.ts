@@ -1,6 +1,9 @@
 // How long mounting, unmounting and recovering from a crash may take, each with its reason.
 export const mountTimes = {
-  /** How long to wait for other machines' changes. After this, the folder is mounted in its local state. */
+  /**
+   * How long to wait for other machines' changes before mounting the folder in its local state. A machine that has no
+   * state of the folder yet keeps waiting.
+   */
   catchUpMs: 3_000,
   /** The timeout for a mount's process to start and read its journal, and again to mount. Allows for a busy machine. */
   startMs: 60_000,

@@ -83,7 +83,9 @@ export class Mount {
     void this.#reconcile()
   }
 
-  /** On failure the previous settings are restored, so a new mount is discarded. */
+  /**
+   * Mounts with the `wanted` settings. On failure, restores the previous settings, or discards the mount if it is new.
+   */
   mount(wanted: Pick<MountRow, 'path' | 'isReadOnly'>, signal: AbortSignal): Promise<void> {
     return this.#turns.run(async () => {
       const { path, isReadOnly, isWanted } = this.row
@@ -206,7 +208,10 @@ export class Mount {
     }
   }
 
-  /** Cleans up after a crash of the process, for which it returns true, and after an unmount by another program. */
+  /**
+   * Cleans up if the child process has crashed or another program has unmounted the folder. Returns true only for a
+   * crash.
+   */
   async #noticeEnd(): Promise<boolean> {
     const isUnmounted = this.#state === 'mounted' && !(await isPotluckMount(this.row.path))
     if (!isUnmounted && !this.#child?.hasEnded) return false
@@ -354,7 +359,10 @@ export class Mount {
     await this.#save({ staged: left?.paths ?? null, local, process: undefined })
   }
 
-  /** Ends an idle process. Deletes a mount that the user unmounted, once it has no staged changes or local files. */
+  /**
+   * Ends the child process if nothing is mounted or staged. If the user has unmounted the folder, also restores the
+   * mount point's mode, and deletes the mount once it has no staged changes or local files.
+   */
   async #tidy(): Promise<void> {
     if (this.#child && this.#state !== 'mounted' && this.#staged === 0) await this.#end({ force: true })
     const { isWanted, path, mode, local } = this.row

@@ -130,7 +130,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly commit: PeerCalls['commit'] = (changes) =>
     this.#run(({ options: { id } }, signal) =>
       this.#deps.needFolders().write(this.#options.name, signal, (folder) => {
-        // A folder that became private meanwhile has another store.
+        // Refuse the commit if the folder was made private or replaced meanwhile. A private folder uses a different
+        // store than the one that received the content.
         if (folder.options.id !== id || (this.#stored && this.#stored.folder.store !== folder.store))
           throw new FoldersError(
             'FOLDER_PAUSED',

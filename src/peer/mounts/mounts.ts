@@ -77,7 +77,8 @@ export class Mounts implements AsyncDisposable {
     const isDone = await withDeadline(this.#deps.clock, limitMs, 'sharing', flush, { signal }).catch(() =>
       signal.throwIfAborted(),
     )
-    // A process that has not answered may have changes that it has not reported.
+    // After a timeout or failure, a mount's process may have changes that it has not reported. So for active mounts,
+    // report a count of 0 staged changes as unknown.
     return all.map(({ info }) =>
       isDone || info.state !== 'mounted' ? info : { ...info, staged: info.staged || null, open: 0 },
     )
@@ -134,7 +135,7 @@ export class Mounts implements AsyncDisposable {
     if (this.all().some(({ row }) => row.path === resolve(given))) return resolve(given)
     const { environment } = this.#deps
     const path = await environment.futurePath(given)
-    // `futurePath` does not resolve a symbolic link to a dead mount or to a missing directory.
+    // Follow a remaining symbolic link here: `futurePath` does not resolve one to a dead mount or a missing directory.
     const target = await readlink(path).catch(() => undefined)
     return target === undefined ? path : await environment.futurePath(resolve(dirname(path), target))
   }

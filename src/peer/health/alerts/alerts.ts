@@ -47,7 +47,10 @@ const state = row('alerts', {
 type State = TypeOf<typeof state>
 const states = message(state, { refuse: refuseStored })
 
-/** Alerts of these kinds are sent at once, because most such problems are listed only after a delay of their own. */
+/**
+ * Problems of these kinds are announced without the usual hold time, because most of them have already lasted a while
+ * when they are first listed.
+ */
 const slowKinds: readonly Problem['kind'][] = ['absent', 'isolated', 'copies', 'lost']
 
 export class Alerts {

@@ -27,7 +27,10 @@ export interface Step {
   dueMs?: number
 }
 
-/** `hasWaited`: the problem was listed only after a delay of its own, so it is announced at once. */
+/**
+ * Advances one incident. `listed` is undefined if the problem is not in the current list. With `hasWaited`, the problem
+ * lasted a while before it was listed, so it is announced without waiting for `holdMs`.
+ */
 export function nextStep(
   before: Incident | undefined,
   listed: { hasWaited: boolean } | undefined,

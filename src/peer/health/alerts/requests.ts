@@ -19,7 +19,7 @@ const chatBytesMax = 1_990
 export function formatOfUrl(url: string): AlertFormat {
   const { hostname, pathname, searchParams } = new URL(url)
   if (hostname.includes('ntfy')) return 'ntfy'
-  // Slack's workflows, at other paths, take any JSON.
+  // Only Slack's incoming webhooks need its format. Its workflows, which use other paths, accept any JSON.
   if (/^hooks\.slack(-gov)?\.com$/.test(hostname) && pathname.startsWith('/services/')) return 'slack'
   if (/(^|\.)discord(app)?\.com$/.test(hostname)) return 'discord'
   if (/\/hooks\/[a-z\d]{26}$/.test(pathname)) return 'mattermost'
@@ -29,7 +29,7 @@ export function formatOfUrl(url: string): AlertFormat {
 const documents: Record<Exclude<AlertFormat, 'ntfy'>, (alert: Alert) => object> = {
   json: (alert) => alert,
   slack: ({ message }) => ({ text: escapeMarkup(cut(message, chatBytesMax)), mrkdwn: false, unfurl_links: false }),
-  // Mattermost expands Slack's <!channel> and <@user> before it parses Markdown, so a code span is not enough.
+  // Mattermost expands Slack's <!channel> and <@user> even inside a code span, so break them with a zero-width space.
   mattermost: ({ message }) => ({ text: codeSpan(message.replace(/[<@]/g, '$&\u200b')) }),
   discord: ({ message }) => ({ content: codeSpan(message), allowed_mentions: { parse: [] } }),
   gotify: ({ event, title, message }) => ({ title, message, priority: event === 'begin' ? 8 : 4 }),
@@ -44,7 +44,7 @@ export function requestOf(alert: Alert, format: AlertFormat): Request {
   const isPlain = /^[ -~]*$/.test(title) && !title.includes('=?')
   const headers = {
     'content-type': 'text/plain; charset=utf-8',
-    // RFC 2047, which ntfy decodes.
+    // Encode a title that is not plain ASCII as in RFC 2047. ntfy decodes it.
     title: isPlain ? title : `=?UTF-8?B?${Buffer.from(title).toString('base64')}?=`,
     priority: alert.event === 'begin' ? 'high' : 'default',
     tags: alert.event === 'begin' ? 'warning' : 'heavy_check_mark',

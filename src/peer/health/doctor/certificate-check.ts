@@ -10,7 +10,7 @@ import { failedCheck, passedCheck } from '../safety.ts'
  */
 const latePart = 0.1
 
-/** Undefined if none is configured. */
+/** Returns undefined if no certificate is configured. */
 export async function certificateCheck(settings: TlsSettings, nowMs: number): Promise<CheckResult | undefined> {
   try {
     const { x509 } = (await readCertificate(settings)) ?? {}

@@ -69,7 +69,7 @@ const checkNames: Partial<Record<Problem['kind'], string>> = {
 
 /**
  * Lists the problems as failed checks, together with the checks of the setup. A check that passes is left out if a
- * problem contradicts it.
+ * problem is listed under the same name.
  */
 export function diagnose(facts: Facts): CheckResult[] {
   const nameOf = ({ kind, folder }: Problem): string =>
@@ -116,7 +116,10 @@ function copiesCheck(online: OnlineFacts): CheckResult {
     : verdict
 }
 
-/** A storage machine may well be in the same house, so its unnamed zone gets a hint and does not fail the check. */
+/**
+ * Only zone names that differ in case fail the check; other warnings pass with a hint. An unnamed zone need not be a
+ * mistake, since a storage machine may well be in the same house.
+ */
 function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
   return (offSite?.warnings ?? []).map(({ kind, message, mend }) =>
     kind === 'case' ? failedCheck('zones', message, mend) : passedCheck('zones', `${message}; ${mend}`),
@@ -168,7 +171,7 @@ export function bootstrapCheck({
 
 /** The bootstrap check for the open network. It fails without connections, since the peer can then find nothing. */
 function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unreached' | 'connections'>): CheckResult {
-  // The user cannot repair a well-known peer, and one that answers is enough.
+  // Do not list unreachable public bootstrap peers: the user cannot repair them, and one that answers is enough.
   const own = unreached.filter((address) => !publicBootstrapAddresses.includes(address))
   if (connections > 0) return bootstrapCheck({ unreached: own, connections })
   const alone = 'this peer is in the open network but is connected to no peers'
@@ -244,7 +247,8 @@ export function capacityCheck({ disk, added = disk, storeBytes, capacity, online
     ? `; its store has ${formatSize(storeBytes)} in all, including open folders and their versions, which do not count toward that limit`
     : ''
   const message = `${formatSize(held)} of the ${givenSize(capacity)} that this machine offers are used${own}`
-  // A small disk passes: a member that runs out of space reports that in time, and other members take the copies.
+  // The check passes even if the disk has less room than the capacity. A member that runs out of space reports that in
+  // time, and other members take the copies.
   const roomBytes = added.freeBytes + storeBytes
   if (capacity <= roomBytes) return passedCheck('capacity', message)
   return passedCheck('capacity', `${message}; its disk has room for no more than ${formatSize(roomBytes)}`)
@@ -268,7 +272,7 @@ export function announcingCheck(facts: Pick<OnlineFacts, 'announcedLateMs' | 'fi
       "keep the machine connected, and check again in a few minutes; 'potluck status --verbose' shows the progress",
     )
   const note = findability === 'missing' ? "; members use the cluster's records instead" : ''
-  // A machine that was off for the night catches up by itself.
+  // Tolerate announcements that are some hours late: a machine that was off for the night catches up by itself.
   if (announcedLateMs < healthTimes.announceLateMs) return passedCheck('announcing', text + note)
   return failedCheck(
     'announcing',

@@ -42,7 +42,8 @@ export function isOnSleepers({ away }: LostFiles, { sleepers = [] }: SafetyFacts
 function* ofMachine({ exclusion, hasMetNobody, hasLostCatalog, machines, waiting }: SafetyFacts): Generator<Finding> {
   if (exclusion) yield { cause: 'excluded', trouble: exclusion }
   if (hasMetNobody) yield { cause: 'unmet' }
-  // A lost catalog is reported only on a lone machine. Otherwise the other members' evidence of their copies decides.
+  // Report a lost catalog only on a lone machine. In a larger cluster, the other members' evidence of their copies
+  // shows whether the content is safe.
   if (hasLostCatalog && machines < 2) yield { cause: 'catalog' }
   if (waiting?.doubt) yield { cause: 'doubt', doubt: waiting.doubt, unreached: waiting.unreached }
 }
@@ -105,7 +106,7 @@ export function pinsIn(reasons: readonly { pins: number }[]): number {
   return reasons.reduce((sum, { pins }) => sum + pins, 0)
 }
 
-/** True if copies are missing only because machines sleep. After a day that becomes a problem. */
+/** True if copies are missing only because sleepers are offline. Copies missing for a day still become a problem. */
 function awaitsSleepers({ areOnlySleepersAway, folders, waiting }: SafetyFacts): boolean {
   const { pins = 0, reasons = [] } = waiting ?? {}
   const harmless = reasons.filter(({ cause, copies = 0 }) => cause === 'away' || (cause === 'members' && copies > 1))

@@ -11,7 +11,7 @@ import { pinsIn } from './list.ts'
 
 export interface Context {
   facts: SafetyFacts
-  /** The findings that the sentence stands for. */
+  /** All findings, if the sentence should also count related ones. Empty if it should describe only its own. */
   findings: readonly Finding[]
 }
 
@@ -121,7 +121,7 @@ export function sentenceOfFinding<C extends Cause>(finding: Finding<C>, context:
 /** The verdict's text when there are no findings other than notes. */
 export function safeText(facts: SafetyFacts): string {
   const { folders, machines, replicas, waiting } = facts
-  // An empty folder has no blocks to copy.
+  // An empty folder has no blocks and so reports 0 copies. Count it as being on every machine.
   const least = Math.min(...folders.map(({ copies }) => copies || machines))
   if (folders.length > 0) return `${allFolders(facts)} safe on ${counted(least, 'machine')}`
   if (!replicas || !waiting) return 'this machine keeps nothing for a cluster'
@@ -131,7 +131,7 @@ export function safeText(facts: SafetyFacts): string {
     : 'everything is on every machine that can store it; more copies are made when more machines join'
 }
 
-/** `3 files cannot be read from any machine that is online: a, b, c`. */
+/** Formats a text such as `3 files cannot be read from any machine that is online: "a", "b", "c"`. */
 export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): string {
   const named = paths.slice(0, 5).map((path) => JSON.stringify(path))
   const more = files > named.length ? ` and ${files - named.length} more` : ''

@@ -76,7 +76,7 @@ const views: { [C in Cause]: View<C> } = {
   },
   stuck: staged,
   staged,
-  // `risk` lists the local files of mounts itself.
+  // The next two causes have no `risk` view, because `risk` lists the local files of mounts itself.
   stranded: { wait: ({ mount }) => ({ kind: 'unshareable', ...named(mount.stranded!), why: strandedAdvice(mount) }) },
   ignored: {},
   unopened: {
@@ -118,7 +118,7 @@ const views: { [C in Cause]: View<C> } = {
       ),
     isLocal: true,
   },
-  // `wait` covers only the changes that were made before it began.
+  // Recent changes have no `wait` view, because `wait` covers only the changes that were made before it began.
   recent: { risk: ({ files }) => findingOf('unscanned', 'unknown', { count: files }), isLocal: true },
   ...{ onlyStorage: ofProofs, sparse: ofProofs, onlyMachine: ofProofs, blocked: ofProofs, single: ofProofs },
   ...{ copying: ofProofs, awaited: ofProofs, pinsShort: ofProofs, pinsSingle: ofProofs, pinsCopying: ofProofs },

@@ -102,7 +102,7 @@ export class AbsenceTracker {
       const sight = isHere(member) ? 'here' : liveness === 'dead' && isWitness && isSettled ? 'gone' : 'unknown'
       const countedMs = was === 'gone' && sight === 'gone' ? passedMs : 0
       const watchedMs = sight === 'here' ? 0 : before.watchedMs + countedMs
-      // After a sleep, a connection that has died still looks open for a while.
+      // Right after a sleep, a dead connection still looks open, so it does not count as having seen the member.
       const isSeen = was === 'here' ? isTrusted || !this.#hasSlept : sight === 'here'
       const seenAtMs = isSeen ? nowMs : before.seenAtMs && Math.max(0, Math.min(before.seenAtMs, nowMs - watchedMs))
       absences.set(peer, { seenAtMs, watchedMs })

@@ -34,7 +34,7 @@ export function seenAgoMs({ seenAtMs, watchedMs }: Absence, nowMs: number): numb
   return seenAtMs === undefined ? undefined : Math.max(watchedMs, nowMs - seenAtMs)
 }
 
-/** Members notice the same departure up to this far apart. */
+/** Two members may notice the same departure at times that differ by up to this much. */
 const sameMomentMs = 60_000
 
 /**

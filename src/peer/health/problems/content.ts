@@ -97,7 +97,7 @@ function unreadable(finding: Finding<'unreadable' | 'asleep'>, facts: SafetyFact
 function lacking(finding: Finding, facts: SafetyFacts): Problem | undefined {
   const summary = (it: string): string => `${it} has had too few copies for more than a day`
   if (finding.cause === 'pinsShort' || finding.cause === 'pinsSingle') {
-    // The details quote other members, and may contain private names, so alerts get only the summary.
+    // The details quote other members and may contain private names, so alerts get only the summary and the remedy.
     const [details, what] = [
       troubleOf(finding, facts),
       'some pins or folders have had too few copies for more than a day',

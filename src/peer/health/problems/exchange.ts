@@ -81,7 +81,8 @@ export class ReportExchange extends WakeableWorker {
     } catch (error) {
       signal.throwIfAborted()
       const dueMs = clock.monotonicMs() + backOffMs(failures, problemLimits.askAgain)
-      // A member that has only just started, or is upgraded later, begins the exchange itself.
+      // If the member does not support the protocol, do not retry until this machine's problems change. It begins the
+      // exchange itself once it has finished starting or has been upgraded.
       this.#sent.set(peer, { failures, dueMs, ...(codeOf(error) === 'PROTOCOL_UNSUPPORTED' && { version }) })
     }
   }

@@ -6,7 +6,10 @@ const dayMs = 24 * hourMs
 export const problemLimits = {
   /** The interval between the monitor's checks of this machine's state, unless an event triggers one sooner. */
   lookMs: 15 * minuteMs,
-  /** The check interval while a folder here has paused itself. No event signals a fault that clears within seconds. */
+  /**
+   * The check interval while a folder here has paused itself. It is short because no event signals the end of a fault
+   * that clears within seconds.
+   */
   pausedLookMs: minuteMs,
   /**
    * The check interval while an always-on machine is absent. It is short because an interval during which this machine
@@ -17,7 +20,7 @@ export const problemLimits = {
   folderLookMs: 3_000,
   /** Checks triggered by folder changes are also spaced by at least this multiple of the last check's duration. */
   folderLookFactor: 20,
-  /** A check waits this long to read one folder's mass changes and history. */
+  /** The time limit for reading one folder's mass changes and history during a check. */
   measureMs: 60_000,
   /** After a start or sleep, connections get this long to come back before a member counts as absent. */
   settleMs: 30_000,

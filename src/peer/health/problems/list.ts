@@ -62,8 +62,9 @@ export interface MachineEvidence extends Pick<Member, 'peer' | 'presence' | 'tro
 
 export interface FolderEvidence extends FolderName {
   id: string
-  /** `pause`: why the folder has paused itself. `failure`: why its local changes cannot be recorded. */
+  /** Why the folder has paused itself. */
   pause?: string | undefined
+  /** Why the folder's local changes cannot be recorded. */
   failure?: string | undefined
   /** The number of files whose content changed although their size and times did not. */
   suspects: number
@@ -147,7 +148,10 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
   })
 }
 
-/** Reports a missing majority of voters. If they are only absent, it waits until their grace periods are over. */
+/**
+ * Reports a missing majority of voters. If the voters are merely offline, nothing is reported until all their grace
+ * periods are over.
+ */
 function majority({ voting, machines, settings, exclusion, mayForget = true }: Evidence): Problem[] {
   if (exclusion || !voting?.advice || !voting.isInUse) return []
   const absent = machines.filter(({ peer }) => voting.absent.includes(peer))

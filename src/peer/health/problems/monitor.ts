@@ -53,9 +53,11 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
   #listed: ReadonlySet<string>
   /** This machine's problems as reported to the other members; undefined until they are known. */
   #own: Reported | undefined
-  /** Monotonic times: the first step with the current `Online`, the last step, and when the next step is due. */
+  /** The current `Online`, and the monotonic time of the first step that used it. */
   #started: { online: Online | undefined; atMs: number } | undefined
+  /** The monotonic time of the last step. */
   #steppedMs = Number.NEGATIVE_INFINITY
+  /** The monotonic time at which the next step is due. */
   #dueMs = Number.POSITIVE_INFINITY
   #restMs = 0
   #saved: { signature: string; atMs: number }
@@ -252,7 +254,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     this.#wake = () => {}
     if (this.#started) this.#observe()
     const isChanged = this.#started !== undefined || this.#signature !== this.#saved.signature
-    // Folders and the store close later, and must start no timer.
+    // Folders and the store close later and may still trigger `#stepSoon`. This keeps it from starting a timer.
     this.#started = undefined
     if (isChanged) await this.#save()
   }
@@ -311,7 +313,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const online = this.#deps.online()
     if (online?.components.members.standing !== 'member') return true
     const { isOffline, waiting, folders } = await this.safety(online, { signal })
-    // A copy that is being made may yet fail.
+    // Keep checking while copies are being made, since the copying may still fail.
     const isUnsettled = waiting?.doubt || waiting?.isCopying || folders.some(({ is }) => is === 'copying')
     return isOffline === true || (this.#lacks.length === 0 && !isUnsettled)
   }
@@ -321,7 +323,8 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
     const own = problems.filter(({ peer }) => peer !== undefined && peer === self).slice(0, problemLimits.problemsMax)
     const ids = (some: readonly Pick<Problem, 'id'>[] | undefined): string | undefined =>
       some?.map(({ id }) => id).join()
-    // Right after a start, an empty list would end problems that are about to be found again.
+    // Share nothing right after a start. The list is still incomplete, and other members would take the missing
+    // problems as resolved.
     if (!isComplete) return
     if (ids(own) !== ids(this.#own)) this.#exchange.problemsChanged()
     this.#own = own.map(forOutside).map(({ id, kind, folder, what, mend }) => ({ id, kind, folder, what, mend }))

@@ -20,7 +20,10 @@ export interface KeeperFacts {
   hasPrivateFolders: boolean
 }
 
-/** Updates the off-site keepers. With `hasEnded`, there is no second zone any more, and `keepers` had provided it. */
+/**
+ * Updates the off-site keepers. If `hasEnded` is true, there is no second zone any more, and `keepers` lists the
+ * machines that used to provide one.
+ */
 export function keepersAfter(
   before: readonly Keeper[],
   { members, isGuest, hasPrivateFolders }: KeeperFacts,

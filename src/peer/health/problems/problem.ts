@@ -58,7 +58,7 @@ export function infoOf({ id, kind, what, mend, peer, folder }: Problem): Problem
   return { id, kind, message: what, mend, ...(peer && { peerId: peer }), ...(folder !== undefined && { folder }) }
 }
 
-/** `1 h 5 min`, and from two days on `3 days`. */
+/** Formats a duration, such as `1 h 5 min`. From two days on it shows only whole days, such as `3 days`. */
 export function spanText(ms: number): string {
   const [seconds, minutes, hours] = [1_000, 60_000, 3_600_000].map((unit) => Math.floor(ms / unit)) as Three
   if (hours >= 48) return `${Math.floor(hours / 24)} days`

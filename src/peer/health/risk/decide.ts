@@ -23,8 +23,9 @@ export function untracked({ level, obstacles }: Exposure): Exposure {
 }
 
 /**
- * Whether a finding about records is redundant: `content` already reports a loss, or names all of the finding's machines.
- * It is not redundant if a plain folder would otherwise seem safe, since the records may be that folder's.
+ * Whether a finding about records is redundant, because `content` already reports a loss or names all of the finding's
+ * machines. Always false if some plain folder has a complete surviving copy and no finding: that folder would seem
+ * safe, although the records at risk may be its own.
  */
 export function repeats(
   { obstacles }: RiskFinding,

@@ -20,7 +20,10 @@ export interface Scenario {
   targets: ReadonlySet<PeerId>
   /** Members that did not answer during this check, although they may not have been declared dead yet. */
   silent: ReadonlySet<PeerId>
-  /** The surviving members; set only if all of them are offline. They then explain a missing coordinator's report. */
+  /**
+   * The surviving members; set only if all of them are offline. Content without a coordinator's report then lists them
+   * as its obstacles.
+   */
   offline?: readonly PeerId[] | undefined
 }
 
@@ -76,8 +79,8 @@ export function worstOf(parts: readonly Exposure[]): Exposure {
 }
 
 /**
- * Raises `unknown` to `loss` for a write after `lastSeenMs`, when the last machine that could have had a copy went
- * offline.
+ * Raises `unknown` to `loss` for a write made after `lastSeenMs`. Every other machine that could have a copy has been
+ * offline since that time, so none can have received the write.
  */
 export function levelOfWrite(level: Level, { atMs, lastSeenMs }: { atMs: number; lastSeenMs: number }): Level {
   return level === levels.unknown && atMs > lastSeenMs ? levels.loss : level

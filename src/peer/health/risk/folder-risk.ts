@@ -62,12 +62,13 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
     ;(entry.isCurrent ? files : versions).add({ level, obstacles: [] }, entry.path, entry.sizeBytes)
   }
   const found = [...files.findings, ...versions.findings].map((finding) => ({ ...finding, obstacles }))
-  // A group without proof may also hold renames and deletions, or files of a state that has not been merged here.
+  // Even if no file is at risk, report missing proof as unknown changes. An unproven group may hold renames and
+  // deletions, or files of a state that has not been merged here.
   const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
   return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
 }
 
-/** Returns a function that gives a block's risk level, which is that of the safest group that lists it. */
+/** Returns a function that gives a block's risk level: the level of the safest group that lists the block. */
 async function blockLevels(folder: OpenFolder, groups: Judged[], check: Check): Promise<(cid: CID) => Level> {
   const listed = await folder.replication.set.levels(groups, check)
   const isSelf = isOnlyThisMachine(check)
@@ -107,7 +108,10 @@ function leanMachines({ others, self, state }: OpenFolder, { targets }: Check): 
   )
 }
 
-/** When the last machine that could have a copy went offline; infinite if one is online, or if the time is unknown. */
+/**
+ * When the last other machine that could have a copy went offline. Infinite if one is online, if the time is unknown,
+ * or if the report is not about this machine alone.
+ */
 function lastSeenOf({ others }: OpenFolder, obstacles: readonly Obstacle[], check: FolderCheck): number {
   if (!isOnlyThisMachine(check) || obstacles.some(({ peerId }) => !peerId)) return Number.POSITIVE_INFINITY
   const assigned = obstacles.flatMap(({ reason, peerId }) => (reason === 'full' ? [] : [peerId!]))

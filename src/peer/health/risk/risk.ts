@@ -308,7 +308,10 @@ function adminRisk({ members, ledger }: Components, check: Check): RiskFinding[]
     : absentHeirs('soleAdmin', admins, isAbsent(members, check))
 }
 
-/** Also checks liveness: a member that stores no records is never queried, so it never appears in `silent`. */
+/**
+ * Returns a test for whether another member did not answer or is not alive. `silent` alone is not enough: a member that
+ * stores no records is never queried, so it never appears there.
+ */
 function isAbsent(members: Components['members'], { silent, self }: Check): (peer: PeerId) => boolean {
   return (peer) => peer !== self && (silent.has(peer) || members.member(peer)?.liveness !== 'alive')
 }
