@@ -7,7 +7,7 @@ import type { Pending } from '../../interfaces/mount/protocol.ts'
 export interface MountRow {
   /** The name of the mount's staging directory. */
   id: string
-  /** Identifies the folder. Its name is only for people, since another folder can take it. */
+  /** Identifies the folder. `name` is only for display, since another folder can later take the same name. */
   folderId: string
   name: string
   /** The mount point, with symbolic links resolved. */

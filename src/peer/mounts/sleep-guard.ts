@@ -1,9 +1,13 @@
-// Linux cannot suspend while a program waits for a mount. This asks logind to announce a suspend, and to delay it for a moment.
+// Linux cannot suspend while a program waits for a mount. This module detects through logind that a suspend is coming,
+// and delays it briefly so that waiting reads can be failed first.
 import { spawn } from 'node:child_process'
 import { platform } from '../../base/platform.ts'
 
 const property = 'org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager PreparingForSleep'
-/** Polls the property, since an ordinary user may not monitor the bus. The loop is bounded in case the peer dies. */
+/**
+ * Prints a line when a suspend is announced. It polls logind, since an ordinary user may not monitor the bus. It gives
+ * up after about two minutes, so that it does not run forever if the peer dies.
+ */
 const script = `for i in $(seq 240); do case $(busctl get-property ${property}) in *true) echo; exec sleep 2;; '') exit;; esac; sleep 0.5; done`
 
 /** Calls back before the system sleeps, until the returned function is called. Without logind it does nothing. */

@@ -15,7 +15,8 @@ export function spawnMountProcess(): ChildProcess {
     isSource ? '../../interfaces/mount/mount-process.ts' : '../../bundle/mount-process.js',
     import.meta.url,
   )
-  // Use one malloc arena. By default glibc retains freed memory in one per FUSE thread, though they run one at a time.
+  // Use one malloc arena to save memory. By default glibc gives each FUSE thread an arena that retains freed memory,
+  // although these threads run one at a time.
   const env = { ...process.env, MALLOC_ARENA_MAX: '1', ...withoutHostFlags }
   // Pass only `heapFlags`: potluck's single-executable build accepts no other flags before a script.
   return spawn(process.execPath, [...heapFlags, fileURLToPath(entry)], {

@@ -53,7 +53,7 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   }
   /** The locks on content that this peer holds. They remain after it has left the cluster. */
   lockTable?: TransactionalTable
-  /** The ledgers and keys that locked folders of its former clusters need. */
+  /** Stores the ledgers and keys of this peer's former clusters, as far as locked folders still need them. */
   formerTable?: Table
   linksOf: LinksOf
   /** Hubs to ask over HTTP; none in a simulation. */
@@ -180,7 +180,7 @@ async function openFetching(
   const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
   const running = () =>
     mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
-  // A stream stays open when its peer loses its role.
+  // Check the role for each request, because a stream stays open when its peer loses its role.
   const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
   const served = { network: trusted, store: ports.readable ?? store, isBlind }
   const exchange: Exchange = await openExchange(

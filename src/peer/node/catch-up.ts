@@ -33,7 +33,7 @@ export async function catchUp(
     withDeadline(clock, times.catchUpMs, 'comparing members', (signal) => compare(peer, signal), { signal }).catch(() =>
       unreached.add(peer),
     )
-  // In a large cluster only some members are connected. Reading the names reaches the others.
+  // Compare only with connected members, which in a large cluster are not all. `machines.refresh` reaches the others.
   await Promise.all(before.filter((peer) => members.proven(peer)).map(ask))
   signal?.throwIfAborted()
   if (unreached.size === 0) for (const peer of await machines.refresh(signal)) unreached.add(peer)

@@ -25,7 +25,8 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
   const { members, ledger, sync } = deps
   const isBlind = (peer: PeerId): boolean => ledger.roleOf(peer) === 'storage'
   const isReadable = (peer: PeerId): boolean => !isBlind(peer) && !isBlind(members.self)
-  // A storage machine that was once a member may have voted or staged commits, so it is treated as a forgotten member.
+  // Only a machine that has always been a storage machine is an outsider. One that had another role may have voted or
+  // staged commits, so it is treated as a forgotten member instead.
   const isOutsider = (peer: PeerId): boolean => !isBlind(members.self) && wasOnlyStorage(ledger.state, peer)
   const readable = new Circle(
     deps,
@@ -33,7 +34,8 @@ export function openCircles(deps: CirclesDeps): Record<'readable' | 'vault', Cir
     (member) => (isBlind(member.peer) ? { ...member, capacity: 0 } : member),
     isOutsider,
   )
-  // Treat a member of an earlier release as dead. Otherwise it would be chosen to coordinate groups, and never do it.
+  // Treat a member that runs an earlier release as dead. Otherwise it would be chosen to coordinate the vault's groups,
+  // which it cannot do.
   const vault = new Circle(
     deps,
     () => true,

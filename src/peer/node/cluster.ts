@@ -77,12 +77,13 @@ export async function openMembership(
   const ledger = new Ledger({ ...ports, table: tables.members })
   const admission: Admission = {
     proof: (to) => ports.admission.proof(to),
-    // With roles, the ledger decides: Noise has already verified the identity and the network key. The proof is still
-    // checked first, because the keyring records the result.
+    // With roles, a peer needs only a role in the ledger, since Noise has verified its identity and the network key.
+    // The proof is still checked first, because the keyring records the result.
     proves: (peer, proof) =>
       (ports.admission.proves(peer, proof) || ledger.hasRoles) && ledger.roleOf(peer) !== undefined,
   }
-  // Record writes do not count as activity here. They need no frequent probes, since a failed request starts one.
+  // Record writes do not count as activity here, so they do not make the probes of members more frequent. They need
+  // not, since a failed request starts a probe.
   const activity = ports.activities?.members
   const deps = { ...ports, activity, admission, admissions: ledger, table: tables.members, openCalls: callsOf(ports) }
   let calls: Calls | undefined

@@ -14,8 +14,10 @@ export const heapFlags: readonly string[] = ['--max-semi-space-size=4']
 /** Call it once, before the work begins. */
 export function countBuffersAsHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
-  // By default the heap grows to four times the live data: 1 GB for a folder of 100,000 files, to save 10% of CPU time.
+  // Let the heap grow by only 25% between collections. By default it grows to four times the live data, which takes 1
+  // GB for a folder of 100,000 files and saves only 10% of CPU time.
   setFlagsFromString('--heap-growing-percent=25')
-  // With so small a young generation, several threads spend more time on coordination than they save.
+  // Collect the young generation on one thread. At the size in `heapFlags`, several threads would spend more time on
+  // coordination than they save.
   setFlagsFromString('--no-parallel-scavenge')
 }

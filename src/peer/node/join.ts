@@ -53,8 +53,8 @@ interface Joining {
 }
 
 /**
- * A join without a running peer writes this row if the invite contains the secret and other members are known. It stays
- * until a member reports whether this peer was forgotten.
+ * `rejoinRow` in this table means that this peer still has to ask a member whether it was forgotten. A join without a
+ * running peer writes the row if the invite contains the secret and other members are known.
  */
 export const rejoinTable = 'rejoin'
 export const rejoinRow = 'due'

@@ -131,11 +131,13 @@ export class KnownHubs implements Disposable {
       return isNoHubAnyMore ? await this.#list.delete(peer).then(() => this.#apply()) : undefined
     }
     const origin = named ? 'named' : (known?.origin ?? 'met')
-    // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. It comes
-    // second: the first address is shown to the user, and the given one is untested if the hub was already connected.
+    // Keep the address that the user gave, because a host name outlasts the addresses that the hub reports. Put it
+    // second, since the first address is the one shown to the user, and the given address has not been tested if the
+    // hub was already connected.
     const earlier = known?.origin === 'named' ? known.addresses.slice(0, 2) : []
     const given = named ? [...connected.addresses.slice(0, 1), withoutPeerId(named.trim())] : earlier
-    // Ignore a bootstrap address that an unknown peer merely reports, or any stranger could pose as a chosen hub.
+    // If an unknown peer lists a bootstrap address as its own, accept that only if we are connected to it there.
+    // Otherwise any stranger could pose as a hub that the user has chosen.
     const own = connected.addresses.filter((one) => one === connected.remote || known || !this.#bootstrap.includes(one))
     const hub = { peer, origin, addresses: [...new Set([...given, ...own])] }
     const hasRoom = named || known || this.wanted().length < limits.hubsMax

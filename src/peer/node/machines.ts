@@ -29,7 +29,10 @@ export interface MachinesDeps {
 }
 
 export const machinePrefix = 'machine/'
-/** Older releases ignore names with punctuation, so the main record omits it and a second record has the full name. */
+/**
+ * Older releases ignore names with punctuation. So a machine's main record has its basic name, without punctuation, and
+ * a second record, whose key ends in this suffix, has the full name.
+ */
 const fullSuffix = '/full'
 const nameRow = 'name/'
 
@@ -114,7 +117,8 @@ export class MachineNameSync extends WakeableWorker {
     this.#stopWatchingVault?.()
   }
 
-  // Reads the names again when members change. A new name may be stored only on other machines, so `watch` misses it.
+  // Reads the names again if one is missing after the members have changed. `watch` is not enough, because a new
+  // member's name may be stored only on other machines.
   #greet(): void {
     if (this.#isComplete()) return
     this.#looksInVain = 0
@@ -123,7 +127,7 @@ export class MachineNameSync extends WakeableWorker {
 
   #isComplete(): boolean {
     const { members, ledger } = this.#deps
-    // A storage machine does not learn the names of the others.
+    // A storage machine cannot read the names of admins and members, so it is done once it watches the vault.
     if (ledger?.roleOf(members.self) === 'storage') return this.#stopWatchingVault !== undefined
     return members.members().every(({ peer, state }) => state === 'left' || this.#names.has(peer))
   }
@@ -170,7 +174,10 @@ export class MachineNameSync extends WakeableWorker {
     if (changes.length > 0) await table.write(changes)
   }
 
-  /** Records one spelling, and returns the name to show. A full name that does not match the basic one is stale. */
+  /**
+   * Remembers the basic or full name from one record, and returns the name to show. That is the full name if it matches
+   * the basic one. Otherwise the full name is missing or stale, and the basic one is shown.
+   */
   #bestName(peer: PeerId, key: string, spelling: string): string | undefined {
     const known = { ...this.#spellings.get(peer), [key.endsWith(fullSuffix) ? 'full' : 'basic']: spelling }
     this.#spellings.set(peer, known)

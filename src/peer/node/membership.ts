@@ -126,7 +126,8 @@ export async function leaveCluster(
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
   const others = members.members().filter(({ peer, state }) => peer !== members.self && state !== 'left')
-  // With an empty ledger, the vault is open only for the locks of a former cluster, and no other member has a vault.
+  // Do not hand off the vault if the ledger is empty. It is then open only for the locks of a former cluster, and no
+  // other member has a vault.
   const vault = ledger.isEmpty ? undefined : cluster.vault()
   // This machine signs its 'left' statement last. If that exists, the handoff was completed before a crash.
   const isDone = ledger.standingOf(members.self) === 'left'
@@ -227,13 +228,14 @@ export async function rotateSecret(
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
   if (excluded.length === 0)
     requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
-  // Forget them before cutting them off, so that they learn of it, and others do not treat them as members that merely
-  // missed the new secret.
+  // Forget the excluded machines before the new secret cuts them off. They can then still learn of their removal, and
+  // the others do not treat them as members that merely missed the new secret.
   const { members, ledger } = components
   for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
   const rotated = await rotations.rotate({ exclude: excluded }, { signal })
   if (excluded.length === 0) return rotated
-  // Without roles this ends their access to private folders. If it fails, the worker tries again.
+  // In a cluster without roles, this step ends the excluded machines' access to private folders. Ignore a failure,
+  // because the background worker tries again.
   await folders?.private.step().catch(() => {})
   return { ...rotated, ...affectedBy(components, excluded) }
 }

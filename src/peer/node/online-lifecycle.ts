@@ -48,7 +48,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   /** Aborted when the online part closes. */
   #session = new AbortController()
   #last: Promise<unknown> = Promise.resolve()
-  /** While going online keeps failing: the function to retry, and its last error message. */
+  /** Set while going online keeps failing: the function to retry. */
   #reopen: (() => Promise<void>) | undefined
   #failure: string | undefined
   /** The value of `capacity` if the user has not set it. */
@@ -58,7 +58,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#deps = deps
     this.#config = config
     this.#defaultCapacity = this.#capacityOfDisks()
-    // The removal of a disk can finish in the background.
+    // Listen for changes to the disks, because the removal of a disk can finish later, in the background.
     deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
   }
 
@@ -229,7 +229,10 @@ export class OnlineLifecycle implements AsyncDisposable {
     return members.standing === 'forgotten' ? false : undefined
   }
 
-  /** The handoff does not block other operations of this class. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED. */
+  /**
+   * Hands everything off, leaves the cluster, and goes online again alone. Other operations of this class can run
+   * during the handoff. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED.
+   */
   async leave({ signal, onProgress, prepare }: LeaveOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
@@ -314,8 +317,9 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   /**
-   * `bootstrap` may include remembered hubs, because `config bootstrap` shows them; they are not saved in the setting.
-   * `dialed` lists the addresses that the running peer keeps dialing, which can differ if a flag has set them.
+   * Saves the `bootstrap` setting, and removes the remembered hubs that it no longer lists. Remembered hubs that it
+   * does list (`config bootstrap` shows them) are kept, but not saved in the setting. `dialed` lists the addresses that
+   * the running peer keeps dialing, which can differ if a flag has set them.
    */
   async #setBootstrap(bootstrap: readonly string[], dialed = bootstrap): Promise<Partial<Config>> {
     const { home } = this.#deps

@@ -38,7 +38,7 @@ export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 
     },
     async remove(cid, more) {
       if (!(await roots.remove(cid, more))) return false
-      // Announcements are by multihash, which a pin with another codec may still need.
+      // Announcements are by multihash, so keep this one if a root with the same multihash and another codec remains.
       const needed = Object.values(codecs).some((code) => roots.has(CID.createV1(code, cid.multihash)))
       if (!needed) await announcer.withdraw(cid)
       return true

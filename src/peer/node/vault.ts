@@ -71,7 +71,8 @@ export class VaultOpener implements AsyncDisposable {
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {
     const opener = new VaultOpener(deps, settings)
-    // Locks remain after this machine has left its cluster, and they expire only while the vault is open.
+    // Open the vault for locks even if the ledger is empty. Locks remain after this machine has left its cluster, and
+    // they expire only while the vault is open.
     if (!deps.ledger.isEmpty || deps.store.pins.names(prefix + lockRootPrefix).length > 0) await opener.need()
     // Otherwise any vault roots are left over from a cluster that this machine has left.
     else await deps.store.pins.release(deps.store.pins.names(prefix), { kind: 'leftover' })

@@ -31,7 +31,7 @@ export interface BarrierOptions extends Reporting {
   mounts: OpenFolder | 'all' | 'none'
   /** Timeout for each scan. Default: no limit. */
   scanMs?: number
-  /** Gives the mounts the time that large files need. */
+  /** Uses a longer timeout for flushing the mounts, which large files need, and flushes again if files are open. */
   isPatient?: boolean
   signal: AbortSignal
 }
@@ -115,7 +115,7 @@ export async function beforeSnapshot(
 
 interface PassOptions extends Reporting {
   isPrivateOnly?: boolean
-  /** Retries until every folder is published. `leave` sets it, because it has no later chance. */
+  /** Retries until every folder is published. `leave` sets it, because nothing can be published after leaving. */
   insists?: boolean
   signal: AbortSignal
 }

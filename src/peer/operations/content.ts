@@ -67,8 +67,8 @@ export function contentOf(
   const { store, online, offline = false } = deps
   if (!online || offline) return offlineContent(store, lease, offline)
   const { exchange } = online.components
-  // For a cached read, first ask the peer that supplied the previous one. A dag-pb root usually has more blocks, and is
-  // worth a full provider search.
+  // If the content is only cached, first ask the peer that supplied the previous read. Do not do so for a dag-pb root,
+  // which usually links to more blocks and is worth a full provider search.
   const mayGuess = deps.isPassing && !deps.fetcher && root.code !== codecs.dagPb
   const open = (): FetchSession => (deps.fetcher ?? exchange).session(root, lease, options)
   return new OnlineContent(store, open, mayGuess ? { root, lastSupplier: exchange.lastSupplier } : undefined)
@@ -159,8 +159,9 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
   const fetchHere = async (roots: readonly CID[], { signal, linksOf, copiesReferences }: DagOptions = {}) => {
     await using writer = store.writer(lease)
     const touch = (cid: CID) => !(copiesReferences && store.isReference?.(cid)) && writer.touch(cid)
-    // Touch every block, so that the lease protects it. Leaves need not be read for that, unless they are stored only
-    // in a user's file. Those are copied into the store, except with `linksOf`, whose caller reads the leaves itself.
+    // Touch every block, so that the lease protects it. That needs no read of a leaf that is in the store. A leaf that
+    // exists only in a user's file is read and copied into the store. If `linksOf` is given, such leaves are not
+    // copied, since the caller reads them itself.
     const reader = {
       get: async (cid: CID, options?: Abortable) => {
         const isKept = touch(cid)

@@ -18,7 +18,10 @@ export const operationTimes = {
   trafficPollMs: 1_000,
   /** How often the status of folders is polled while a client watches the peer's events. */
   foldersPollMs: 2_000,
-  /** How often status and members are polled while a client watches. It is slower because it asks other machines. */
+  /**
+   * How often status and members are polled while a client watches. The interval is longer than the others because
+   * these polls ask other machines.
+   */
   peerPollMs: 5_000,
   /** Lifetime of an unused sign-in link to the web page. It must expire, because it may end up in a log. */
   pageLinkMs: 3_600_000,

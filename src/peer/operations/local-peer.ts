@@ -250,8 +250,9 @@ export class LocalPeer implements Peer {
       requireValidPinRequest(this.#pinning, options)
       const { cid, info } = await this.reading.run(ref, 'pin add', kept, async (content, resolved, signal) => {
         const { cid } = await resolvePath(content, resolved, { signal })
-        // Fetched content may happen to include a file that a private folder also has, which is allowed. But a block
-        // that a client stored here (`loose`) must not link into a private folder: the fetch would reveal the CID.
+        // Refuse a link into a private folder if it is in a block that a client stored here (`loose`), because fetching
+        // the link would reveal its CID to other peers. Links in other blocks are not checked: fetched content may
+        // happen to include a file that a private folder also has.
         const { loose } = this.#deps.store
         const linksOf: LinksOf = (block) =>
           loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
@@ -483,7 +484,7 @@ export class LocalPeer implements Peer {
   async #end(why: Error): Promise<Error> {
     this.#deps.log.warn(why.message)
     await this.#operations.stop(why)
-    // While the peer closes, for at most `stopMs`, clients with pending requests can receive the error.
+    // Wait up to `stopMs` for the peer to close. Meanwhile, clients with pending requests can receive the error.
     await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
     return why
   }

@@ -74,7 +74,8 @@ export function resolversOf(
   return {
     folder: async (name, options) =>
       await folders?.unixfsRoot(name, options).catch((error: unknown) => {
-        // A peer that was forgotten while running still has its folders, but gets no answers. Report that cause.
+        // If this peer was forgotten while running, throw that as the cause. It still has its folders then, but the
+        // other members no longer answer it.
         requireMember(components)
         throw error
       }),

@@ -75,7 +75,7 @@ export async function openPeer({
   }
   const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
-  // On a full disk the peer must still open, so that 'potluck gc' can run.
+  // Only log a failure. The peer must open even on a full disk, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
   const environment = {
     ...realEnvironment(home, systemRandom),
@@ -84,7 +84,8 @@ export async function openPeer({
   }
   const parts = { environment, store, pieces, readable: store.readable, beforeFolderRename: followingRenames(store) }
   const links = { plainLinks: () => plainLinks({ ...deps, store }) }
-  // A second peer that `setup` opens inherits these: flags may have turned them off without changing config.json.
+  // Pass these settings on to a second peer that `setup` opens, because flags may have turned them off without changing
+  // config.json.
   const local = { mdns: config.mdns, upnp: config.upnp }
   const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
   const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther }, config, scope.move())

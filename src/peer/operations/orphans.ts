@@ -19,8 +19,8 @@ export function orphansHere(components: Pools): Orphan[] {
 }
 
 /**
- * Returns the orphans that remain. Throws REF_NOT_FOUND for an unknown ID, and PINS_UNREACHED if the decision did not
- * take effect.
+ * Lists the orphans, after restoring or releasing one if that was asked for. Throws REF_NOT_FOUND for an unknown ID,
+ * and PINS_UNREACHED if the restore or release did not take effect.
  */
 export async function manageOrphans(
   components: Pools,

@@ -207,7 +207,8 @@ export async function unpinContent(
 ): Promise<PinInfo> {
   const pins = clusterPins(pinning)
   const wasRequested = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
-  // Only a local pin is removed here. src/content/pins releases a cluster pin, including this peer's copy.
+  // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
+  // this peer's.
   const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
   if (!wasRequested && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
     throw notPinned(cid)
@@ -242,7 +243,7 @@ export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortab
 export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note'> {
   if (!info) return {}
   const note = info.note === undefined ? {} : { note: info.note }
-  // A local pin, which has no size, has no copies in the cluster to report.
+  // A size of null marks a local pin, which has no copies in the cluster to report.
   return info.size === null ? note : { copies: info.copies, held: info.held, ...note }
 }
 

@@ -34,7 +34,7 @@ const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
 
 export interface Resolved extends Ref {
-  /** Set if the content is that of a private folder. */
+  /** The private folder that contains the content, if any. */
   space?: Space | undefined
 }
 
@@ -145,7 +145,8 @@ export class Reading {
     { signal, onProgress, patienceMs, isAnonymous, offline, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
-    // The CID of an existing pin means that pin, even if a private folder has the same file.
+    // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
+    // folder has the same file.
     const isAboutPin = isPublishing && reason !== 'pin add'
     const resolved = given ?? (await this.resolve(ref, { signal, offline, isAnonymous: isAnonymous || isAboutPin }))
     const { root, space } = resolved

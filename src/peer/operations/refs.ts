@@ -39,7 +39,7 @@ export async function resolveRef(
 ): Promise<Ref> {
   const plain = normalizeRef(text)
   if (plain !== text && namers && isName(text)) {
-    // `example.org/ipfs/CID` is a valid name too, and a name that exists comes first.
+    // Text like `example.org/ipfs/CID` is both a URL and a valid name. If such a name exists, it takes precedence.
     const named = await namedRef(text, namers, options)
     if (named) return named
   }

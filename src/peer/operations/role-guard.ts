@@ -54,7 +54,8 @@ function guard(owner: object, path: readonly string[], gives: Gives, { home, onl
       if (applies && ledger && members?.standing === 'member') requireRight(ledger, members.self, action)
     }
     if (!isStorage || storageOperations.has(name)) return method(...given)
-    // An admin must not be able to hide locked data by making its holder a storage machine.
+    // Allow restoring locked data on a storage machine. Otherwise an admin could hide that data by making its holder a
+    // storage machine.
     if (name === 'folders.restore' && (given[2] as { locked?: unknown } | undefined)?.locked) return method(...given)
     if (emptyOnStorage.has(name)) return []
     throw storageRefusal()

@@ -87,7 +87,7 @@ async function* inTime<T>(
   }
 }
 
-/** Combines the addresses in a member's claim with those in libp2p's peer store or, failing that, in the DHT. */
+/** Combines a member's own listed addresses with the ones from libp2p's peer store or, failing that, from the DHT. */
 async function peerOf(
   { host, components }: Online,
   peer: PeerId,

@@ -59,7 +59,7 @@ export class Decoder implements AsyncDisposable {
       child.send({ picture, shape: thumbnailShapes[size], pixelsMax: this.#limits.pixelsMax } satisfies Job, () => {})
       const outcome = await this.#reply<Outcome>(child)
       if (typeof outcome === 'object' && 'thumbnail' in outcome) return outcome.thumbnail
-      // A bad picture may have damaged the state of the decoder.
+      // Replace the process after any failure, since a bad picture may have corrupted its state.
       this.#kill()
       throw new ThumbnailFailure(typeof outcome === 'object' ? outcome.failure : outcome)
     })

@@ -36,7 +36,7 @@ export class DiskCache {
     return this.#writes.run(async () => {
       const [name, temporary] = [nameOf(cid, size), join(this.#directory, 'new')]
       try {
-        // Not recursive: a home directory that was removed must not come back.
+        // Do not create parent directories, or a home directory that was removed would be created again.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
         if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
         this.#sizes ??= await this.#load()

@@ -31,7 +31,7 @@ export class PrivateCache implements Disposable {
 
   put(key: string, folder: Folder, bytes: Uint8Array): void {
     if (folder.access === 'none') return
-    // A copy: the bytes may be part of a larger buffer, and the caller may change them.
+    // Store a copy, because the bytes may be part of a larger buffer, and the caller may change them.
     this.#entries.set(key, { folder, bytes: new Uint8Array(bytes) })
     this.#sweepLater()
   }

@@ -81,7 +81,10 @@ export async function redeemOver(
   return { secrets, statements: answer.statements }
 }
 
-/** Tries all addresses at once. Direct ones need no key, so they work even if the secret has been replaced since. */
+/**
+ * Opens a channel to the issuer, trying all addresses at once. Direct addresses need no network key, so they work even
+ * if the cluster secret was replaced after the ticket was issued.
+ */
 async function reachIssuer(deps: RedeemDeps, ticket: Ticket, scope: Scope, options: Abortable): Promise<Channel> {
   const { controller, detach } = linkedController(options.signal)
   const { signal } = controller

@@ -68,7 +68,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     const { ledger, members, table } = this.#deps
     await this.#inTurn(async () => {
       if (!ledger.hasRoles || !this.#isAdmin) return
-      // A forgotten machine can have a role if another admin enabled roles before it learned of the removal.
+      // Remove the roles of forgotten machines. One can have a role if another admin enabled roles before that admin
+      // learned that the machine was forgotten.
       for (const peer of members.formerPeers()) if (ledger.roleOf(peer)) await ledger.assign(peer, 'forgotten')
       if (table.get(dueRow)) await this.#rotateIfNeeded({ signal })
     })
@@ -90,8 +91,8 @@ export class RoleChanges extends WakeableWorker implements AsyncDisposable {
     requireRight(ledger, members.self, 'changeRoles')
     if (!ledger.hasRoles) {
       const held = secrets()
-      // The cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a second
-      // time would make every machine an admin.
+      // Refuse if the cluster has roles but our ledger has none, e.g. after the catalog was lost. Founding the ledger a
+      // second time would make every machine an admin.
       if (held && rotationOf(held)?.roles)
         throw new NodeError('NO_MEMBER', 'this machine does not know the roles yet; connect it to another member first')
       await requireUpgraded(options)

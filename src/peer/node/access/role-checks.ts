@@ -65,7 +65,7 @@ export async function countSoleReads(
   for (const folder of (await folders?.private.current()) ?? []) {
     if (!ids.has(folder.id)) continue
     const found = await folder.records.find(folder.name, options)
-    // An interrupted recovery leaves keys for a folder that never came to exist.
+    // Do not count a folder that was never created. An interrupted recovery can leave keys for such a folder.
     const isAbandoned = found === undefined && peer === folder.self && folder.folders.all().length === 0
     if (isAbandoned || (found !== 'unreached' && found?.isEnded)) ids.delete(folder.id)
   }

@@ -164,7 +164,7 @@ export class TicketIssuer implements AsyncDisposable {
     // Mark the ticket as used first, so that after a crash only the same machine can retry.
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer })
     await roles.assign(peer, () => roleIn(decide()))
-    // A retry must not restore a grant that was revoked.
+    // Skip the grants when a completed redemption is retried, since they may have been revoked in the meantime.
     if (ticket.folders && !ticket.isAssigned) await this.#grant(ticket.folders, peer)
     if (ticket.once) await this.#store.put(token, { ...ticket, usedBy: peer, isAssigned: true })
     const form = formFor(ledger, rotationOf(this.#secrets)!, peer)

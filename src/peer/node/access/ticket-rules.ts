@@ -15,7 +15,7 @@ export interface IssuedTicket {
   folders?: readonly string[] | undefined
   /** The generation of the cluster secret when the ticket was issued. */
   generation: number
-  /** For a single-use ticket: the machine that used it and may retry, and whether its role has been assigned. */
+  /** For a single-use ticket, the machine that used it. Only that machine may retry. */
   usedBy: PeerId | undefined
   isAssigned: boolean
 }

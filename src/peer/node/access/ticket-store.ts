@@ -1,5 +1,5 @@
-// The tickets that this machine has issued, by the hash of their token. They are in the table of members, so they end
-// when the machine leaves its cluster.
+// Stores the tickets that this machine has issued, keyed by the hash of their token. They are in the table of members,
+// so they are discarded when the machine leaves its cluster.
 
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'

@@ -21,7 +21,8 @@ export function withFolderArguments(methods: PeerFolders, needFolders: () => All
       const open = openFolders(needFolders)
       const name = typedFolderName(typed, needFolders)
       const root = open.find((folder) => folder.name === name)?.path
-      // Accept a full path on disk. Not for put, delete, move and purge: misreading it would change the wrong file.
+      // Let these methods identify a file by its full path on disk. `put`, `delete`, `move` and `purge` do not accept
+      // one, because a misinterpreted path would make them change the wrong file.
       if (['files', 'versions', 'settle'].includes(key)) rest[0] = relativeFile(rest[0], root)
       if (key === 'restore' && rest[1])
         rest[1] = { ...rest[1], file: relativeFile((rest[1] as { file?: string }).file, root) }
@@ -42,7 +43,7 @@ function openFolders(needFolders: () => AllFolders): { name: string; path: strin
       .all()
       .map(({ options }) => options)
   } catch {
-    // The peer is offline, which the method reports through its promise or stream.
+    // The peer is offline. Do not throw here, since the wrapped method reports that through its promise or stream.
     return []
   }
 }

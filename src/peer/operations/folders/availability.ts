@@ -53,7 +53,8 @@ async function isReadable({ state, store, replication }: OpenFolder, root: CID, 
           leavesOf(isHolder ? store : state.reader, root, { skipRaw: true, signal }),
           ({ cid }) => cid,
         )
-  // A leaf may be a reference into a user's file. Only a read detects that the file was changed or deleted.
+  // Read one of the leaves that are stored only as a reference into a user's file, if there are any. Only a read
+  // detects that the file was changed or deleted.
   const referenced = leaves.find((cid) => store.isReference?.(cid))
   if (referenced) await set.readable.get(referenced, { signal })
   return root.code === codecs.raw || (await hasAll(leaves))

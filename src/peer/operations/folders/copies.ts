@@ -45,8 +45,8 @@ export async function waitForCopies(
 }
 
 /**
- * Waits briefly until the latest writes have a proven copy. In a folder without a directory, they would otherwise be
- * lost when this machine closes it. Throws COPIES_UNAVAILABLE.
+ * Waits briefly until the latest writes have a proven copy. In a folder without a directory, writes without a copy
+ * would be lost when this machine closes the folder. Throws COPIES_UNAVAILABLE.
  */
 export async function requireReplicated(
   { clock, folders }: { clock: Clock; folders: AllFolders },

@@ -14,7 +14,10 @@ import { unknownPath } from './files.ts'
 
 type Names = readonly string[]
 
-/** Deletes only the versions in `top`, so an edit that arrives meanwhile survives. Throws FOLDER_PATH_UNKNOWN. */
+/**
+ * Plans deleting a path and everything below it. Each edit applies only to the version seen in `top`, so a change that
+ * arrives meanwhile survives. Throws FOLDER_PATH_UNKNOWN.
+ */
 export async function planDelete(nodes: Nodes, top: Directory | undefined, path: Names): Promise<Put[]> {
   const first = await nodes.shownAt(top, path)
   if (!first) throw unknownPath(path.join('/'))
@@ -100,7 +103,7 @@ function hasFile(entries: readonly Entry[]): boolean {
   return entries.some(({ item }) => item.type !== 'folder')
 }
 
-/** The versions that the row's last deletion ended: several if they were in conflict. */
+/** The versions that the most recent deletion of this name removed: several if they were in conflict. */
 function lastDeleted({ live, past }: Row): Version[] {
   const writes = new Set([...live, ...past].map(({ dot }) => keyOfDot(dot)))
   const deleted = past.filter(({ by }) => !(by && writes.has(keyOfDot(by))))

@@ -7,8 +7,9 @@ import { describeError, NodeError } from '../../home/errors.ts'
 import type { Environment } from '../../node/online.ts'
 
 /**
- * Returns warnings about files that are stored only in a cloud. With `download: false` it throws DOWNLOAD_NEEDED
- * instead, except on systems without cloud placeholders, where such files may merely be sparse.
+ * Returns warnings about files that are stored only in a cloud. With `download: false`, it throws DOWNLOAD_NEEDED if
+ * any would be downloaded. On systems without cloud placeholders it only warns, because files that look cloud-only
+ * there may merely be sparse.
  */
 export async function checkDownloads(
   environment: Environment,

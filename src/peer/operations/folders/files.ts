@@ -117,7 +117,10 @@ export function changerOf({ operations, needFolders }: FolderFilesDeps) {
     )
 }
 
-/** Throws TARGET_EXISTS if another spelling of the new name exists, unless the move only changes the spelling. */
+/**
+ * Returns the paths of a move. Throws TARGET_EXISTS if the new name exists in another spelling, such as another letter
+ * case, unless the move only changes the spelling of the source's own name.
+ */
 async function pathsOfMove(
   targets: Targets,
   from: string[],
@@ -156,7 +159,7 @@ async function putFile(
   // Use the same profile as directory scans. With another one, equal files would get different CIDs and conflict.
   const adding = addStream({ writer }, content, { profile: defaultProfile, signal })
   const { cid, dagBytes, sizeBytes } = await adding.catch((error: unknown) => {
-    // A failed upload may leave many unreferenced blocks.
+    // Collect garbage soon, since a failed upload may leave many unreferenced blocks.
     collectSoon()
     throw error
   })

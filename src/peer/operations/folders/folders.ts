@@ -141,7 +141,7 @@ function opening(deps: Deps): PeerFolders['open'] {
         needFolders().join({ name, path: real, mode, only: selection?.only ?? typed, lean, signal })
       const folder = await join().catch(async (error: unknown) => {
         if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error
-        // Access to a private folder may have been granted a moment ago.
+        // Catch up with the members and retry, since access to a private folder may have been granted a moment ago.
         await catchUp(deps.needOnline(), deps.clock, signal)
         return await join()
       })
@@ -333,7 +333,8 @@ async function fullStatusOf(
 ): Promise<FolderInfo> {
   const { id } = folder.options
   const access = isPrivateId(id) && { private: true, readers: shownReaders(deps.needOnline(), id) }
-  // Read the mounts before the folder, so that a change that moves from one to the other is not missed by both.
+  // Read the mounts before the folder. In the other order, a change that a mount commits between the two reads would
+  // appear in neither.
   const mounts = await deps.mounts().infos(folder)
   const { replication, ...status } = await commonStatusOf(folder, signal)
   const converting = deps.needFolders().conversions.obstacleOf(id)

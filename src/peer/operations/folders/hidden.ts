@@ -15,13 +15,16 @@ import { accessAdvice, possibleNamesake } from './hidden-text.ts'
 export function folderHidden({ operations, needOnline, clock }: AccessDeps): PeerFolders['hidden'] {
   return ({ name, ...options } = {}) =>
     operations.stream(options, async function* (signal) {
-      // A machine that has just joined may not have the ledger yet.
+      // Catch up before looking for a name, since a machine that has just joined may not have the ledger yet.
       if (name !== undefined) await catchUp(needOnline(), clock, signal)
       yield* await hiddenFolders(needOnline(), name, { signal })
     })
 }
 
-/** With `name`, only folders that could have that name. A granted folder is hidden until its keys and record arrive. */
+/**
+ * Lists the private folders that this machine cannot read; with `name`, only the ones that could have that name. A
+ * folder that was granted to this machine is listed until its keys and its record have arrived.
+ */
 async function hiddenFolders(
   { components, machines, folders }: Online,
   name: string | undefined,
@@ -42,8 +45,8 @@ async function hiddenFolders(
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
-    // Skip a folder that no other machine can write to: it stays in the ledger even after a kit has restored it as a
-    // new folder.
+    // When listing all folders, skip one that no other machine can write to. Such a folder stays in the ledger even
+    // after a kit has restored it as a new folder, so it would be listed forever.
     if (name === undefined && writers.length === 0) continue
     converted ??= await folders?.convertedNames(options).catch(() => void options.signal?.throwIfAborted())
     const known = keys.nameOf(id) ?? converted?.get(id)

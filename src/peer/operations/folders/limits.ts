@@ -3,7 +3,7 @@
 export const fileLimits = {
   /** Paths in one batch. A change holds all its edits in memory, and other writes to the folder wait for it. */
   batchMax: 5_000,
-  /** Depth of a path given to `put` or `move`. It is the most that fits in a Linux path, so every file is reachable. */
+  /** The most levels in a path given to `put` or `move`. No Linux path has more, so no file on a disk is too deep. */
   diskDepthMax: 2_048,
   /** Default number of entries in a page of `browse`, which makes about 85 kB of JSON. */
   browsedByDefault: 500,

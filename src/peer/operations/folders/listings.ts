@@ -30,7 +30,7 @@ export class ListingCache {
     if (!directory) return { entries: new Map(), version: '' }
     const key = [options.id, ...names].join('/')
     const before = this.#cached.get(key)
-    // The update can fail, because the blocks of the earlier state may have been garbage collected.
+    // If the update fails, read the whole directory. The earlier state's blocks may have been garbage collected.
     const updated = before && (await update(nodes, before, directory, names).catch(() => undefined))
     const entries =
       updated ??

@@ -20,7 +20,7 @@ export async function writtenOut(
     blocks.filter((cid) => !store.has(cid))
   const lost = await searchLostFiles({ state, clock }, { absent, away: [] }, { signal })
   await disk.untilWritten?.({ signal })
-  // After an earlier recovery has failed, its files wait for a retry that may be minutes away. A scan starts it now.
+  // If an earlier recovery failed to write some files, their next retry may be minutes away. Scan to retry them now.
   if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
     await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
     const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)

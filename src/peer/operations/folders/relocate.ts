@@ -58,7 +58,10 @@ export async function relocateIfAsked(
   }
 }
 
-/** Refuses the parent of the folder's directory: after `mv photos /disk/`, the path is `/disk/photos`, not `/disk`. */
+/**
+ * Refuses `to` if it looks like the parent of the moved directory, that is, if `inner` contains more of the folder's
+ * top-level names. After `mv photos /disk/`, the right path is `/disk/photos`, not `/disk`.
+ */
 async function requireNoParent({ state }: OpenFolder, to: string, inner: string): Promise<void> {
   const knownIn = async (path: string): Promise<number> =>
     (await state.nodes.rowsOf(state.state.top?.names, await namesIn(path).catch(() => []))).size
@@ -76,7 +79,10 @@ async function isVacant(path: string): Promise<boolean> {
   return !stats || (await namesIn(path)).every((name) => name === stagingName || name === 'lost+found')
 }
 
-/** Whether the old directory still has the folder. Scans it first, or the move would bring back just-deleted files. */
+/**
+ * Whether the old directory still contains the folder. It is scanned first, because the move would otherwise bring back
+ * files that were just deleted.
+ */
 async function hasItsFiles({ disk, options }: OpenFolder, { signal }: LongOptions): Promise<boolean> {
   if ((await namesIn(options.path!).catch(() => [])).length === 0) return false
   await disk
@@ -115,7 +121,10 @@ async function move(
   }
 }
 
-/** Whether a rename can do the move. It fails from, to or across a mount point, even within one device. */
+/**
+ * Whether a rename can do the move. A rename fails if either path is a mount point, or if the paths are under different
+ * mount points, even of the same device.
+ */
 async function mayRename(from: string, to: string): Promise<boolean> {
   const mounts = await readMounts()
   const mountOf = (path: string): string => (mounts.has(path) || dirname(path) === path ? path : mountOf(dirname(path)))

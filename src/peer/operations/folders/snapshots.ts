@@ -58,8 +58,8 @@ export function folderSnapshots({
         const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
         if (lockMs !== undefined)
           await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
-        // Until they have proven copies, the files of another machine's lean folder exist only in its directory, where
-        // a snapshot taken here cannot protect them.
+        // Look for lost files if another machine keeps the folder lean. Until its files have proven copies, they exist
+        // only in that machine's directory, where a snapshot taken here cannot protect them.
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
         const mayLack = hasLean && (await folder.replication.status({ signal })).state !== 'safe'
         const lostFiles = mayLack ? await lostFilesIn(folder, taken, { clock, signal }) : 0
@@ -109,7 +109,10 @@ async function lostFilesIn(
   return count
 }
 
-/** Brings in the latest changes from this and all reachable machines. Returns those that a snapshot would lack. */
+/**
+ * Brings in the latest changes from this and all reachable machines. Returns the local changes that could not be added
+ * to the folder, which a snapshot would lack.
+ */
 async function catchUp(folders: AllFolders, name: string, signal: AbortSignal): Promise<FindingInfo[]> {
   const folder = await folders.attach(name, signal)
   folder.requireRunning()

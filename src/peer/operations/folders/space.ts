@@ -36,7 +36,7 @@ export async function spaceOf(folder: OpenFolder, options: Abortable & { measure
 /** Throws REQUEST_INVALID. */
 export function requireBudget(historyMax: unknown): void {
   if (historyMax === undefined || historyMax === 0) return
-  // A forgotten unit must not delete the whole history.
+  // Refuse a tiny budget. The user has probably forgotten the unit, and it would delete the whole history.
   if (Number.isSafeInteger(historyMax) && Number(historyMax) >= budgetLeastBytes) return
   throw new NodeError(
     'REQUEST_INVALID',

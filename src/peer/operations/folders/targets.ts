@@ -16,7 +16,10 @@ export class Targets {
     this.#listings = listings
   }
 
-  /** `above` is the directory's path as it is stored. Throws TARGET_EXISTS if a file is in its way. */
+  /**
+   * Returns a directory's entries, and in `above` its path in the stored spelling. Throws TARGET_EXISTS if any name in
+   * the path belongs to a file.
+   */
   async directory(path: readonly string[]): Promise<{ above: string[]; contents: Contents }> {
     const above: string[] = []
     let contents = await this.#contentsOf(above)

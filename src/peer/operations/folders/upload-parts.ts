@@ -41,7 +41,10 @@ export class UploadParts {
     return bytesIn(this.#parts(folder, claim))
   }
 
-  /** Throws UPLOADS_FULL unless the rest of the file fits, plus pending writes to a directory on the store's disk. */
+  /**
+   * Throws UPLOADS_FULL unless the store has room for the rest of the file. If the folder's directory is on the store's
+   * disk, there must also be room to write this file and all other pending files to that directory.
+   */
   async requireRoom(folder: OpenFolder, { size }: Claim, offset: number): Promise<void> {
     const { path } = folder.options
     const isShared = path !== undefined && (await this.#deps.served.isOnStoreDisk(path))
@@ -63,7 +66,8 @@ export class UploadParts {
       // No signal is passed, so that the received data is stored even if the client has disconnected.
       await using part = await served.ingest(folder, reader.take(fileLimits.partBytes), {})
       const isStored = await this.#turns.run(identityOf(claim), async () => {
-        // A request from a broken connection may still be running concurrently with the client's retry.
+        // Check the offset again: a request from a broken connection may still be running alongside the client's retry,
+        // and only one of them may store this part.
         if (offset !== this.offset(folder, claim)) return false
         const upload = await uploads.resumable(folder, identityOf(claim))
         const { cid, sizeBytes } = part
@@ -78,7 +82,10 @@ export class UploadParts {
     return this.offset(folder, claim)
   }
 
-  /** The whole file, if all of it has been sent. Throws MISMATCH, and then discards the upload. */
+  /**
+   * Joins the parts into the whole file; undefined if some have not been sent. If the result has the wrong CID,
+   * discards the upload and throws MISMATCH.
+   */
   async join(folder: OpenFolder, claim: Claim, signal: AbortSignal): Promise<Ingested | undefined> {
     const parts = this.#parts(folder, claim)
     if (bytesIn(parts) !== claim.size) return undefined

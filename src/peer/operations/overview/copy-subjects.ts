@@ -16,7 +16,10 @@ function versionOneOf(id: string): string | undefined {
   }
 }
 
-/** Describes an ID without a name or CID. A storage machine must not show CIDs from when it was a member. */
+/**
+ * Describes a pin or folder without giving its name or CID. A storage machine always uses this, because it must not
+ * show the CIDs that it logged while it was a member.
+ */
 export function unnamedSubject(id: string): Subject {
   if (versionOneOf(id) || id.startsWith(pinSetPrefix)) return { about: 'content', title: 'a pin' }
   return { about: 'folder', title: `the ${isPrivateId(id) ? 'private ' : ''}folder with the ID ${id}` }

@@ -15,7 +15,7 @@ const samples = message(list('space samples', sample, operationLimits.spaceSampl
   refuse: (what) => new NodeError('HOME_INVALID', `the home directory has ${what} in its space log`),
 })
 
-/** `all` with a new sample: the last of each hour stays for a week, the last of each day for a year. Pure. */
+/** Adds a sample to `all`, and keeps only the last sample of each hour for a week, and of each day for a year. Pure. */
 export function withSample(all: readonly Sample[], now: Sample): Sample[] {
   const periodOf = ({ atMs }: Sample) => {
     const each = now.atMs - atMs < 7 * dayMs ? hourMs : dayMs

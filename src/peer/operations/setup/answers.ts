@@ -13,7 +13,10 @@ import { parseSetting } from '../../home/config.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
 import { addFolder, type FolderQuestions, requireDirectory } from './folders.ts'
 
-/** Validates the answers without a peer. `mayReceive` allows a missing directory, which may receive a folder. */
+/**
+ * Validates the answers without a peer. With `mayReceive`, a directory in `share` need not exist yet, since it may be
+ * meant to receive one of the cluster's folders.
+ */
 export async function checkAnswers(
   { invite, name, presence, alerts, disk, share = [] }: SetupOptions,
   { mayReceive }: { mayReceive: boolean },
@@ -35,7 +38,7 @@ export function isStorageTicket(line: string | undefined): boolean {
   return invite && 'role' in invite && invite.role === 'storage'
 }
 
-/** The peer IDs in an invite, without those of relays. */
+/** The peer IDs of the machines in an invite. Relays are left out. */
 export function machinesIn(line: string): string[] {
   const { addresses, further = [] } = decodeInvite(line.trim())
   return [...addresses, ...further].map((address) => address.split('/p2p/').at(-1)!)

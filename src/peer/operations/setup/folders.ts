@@ -54,11 +54,11 @@ export async function addFolder(peer: Peer, path: string, options: Options): Pro
     const own = folders.find((folder) => folder.path === path)
     if (own && (own.private || own.name !== name || namesakes.length === 1)) return []
     const { findings = [] } = await peer.status({ signal })
-    // The folder's disk is missing. It opens automatically when the disk is back.
+    // Do nothing if this machine has the folder but its disk is missing. The folder opens when the disk is back.
     if (findings.some(({ cause, folder }) => cause === 'unopened' && folder === name)) return []
     if (namesakes.length === 1) await requireReceivable(path, namesakes[0]!)
     if (namesakes.length > 0) {
-      // This refuses an ambiguous name, and lists the folders.
+      // If several folders have this name, `open` throws an error that lists them.
       await peer.folders.open(name, path, { signal })
       return [{ what: 'open', value: path }]
     }
@@ -78,8 +78,8 @@ async function shareNew(
   { path, name, hidden }: { path: string; name: string; hidden: readonly HiddenFolder[] },
   { questions, signal }: Options,
 ): Promise<SetupChange> {
-  // If a hidden folder's name is encrypted, only its length was compared. That weak match does not stop a script from
-  // sharing a directory that has files.
+  // If a hidden folder's name is encrypted, only its length was compared. Such a weak match needs no confirmation when
+  // setup runs without a terminal and the directory has files.
   const mustAsk = questions !== undefined || hidden.some((one) => one.name) || (await isEmpty(path))
   const yes = (hidden.length > 0 && mustAsk) || undefined
   if (yes && !((await stat(path).catch(() => false)) && (await questions?.sharesAnyway(name, hidden))))

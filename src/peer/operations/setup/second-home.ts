@@ -16,8 +16,8 @@ import { isOwnCluster, isStorageTicket, machinesIn } from './answers.ts'
 export type OpenHome = (home: Home, options: Abortable & { online: boolean }) => Promise<Peer>
 
 /**
- * Finds or creates a second home directory next to `first`, which is that of `peer`. Undefined if `first` should use
- * the invite.
+ * Finds or creates a second home directory next to `first`, the home directory of `peer`. Returns undefined if none is
+ * needed, so that the setup applies to `first`.
  */
 export async function secondHome(
   peer: Peer,
@@ -33,7 +33,8 @@ export async function secondHome(
   for (let number = 1; ; number++) {
     const home = new Home(`${first.path}-friend${number > 1 ? number : ''}`)
     if (await home.isMissing()) {
-      // Copy only an explicit 'off', which unlike the default also declines the rendezvous of an invite.
+      // Copy `rendezvous` only if the user has set it to 'off'. The default is off too, but only the explicit value
+      // keeps an invite from turning it on.
       const declined = (await readSettings(first)).rendezvous === 'off' && { rendezvous: 'off' }
       await writeSettings(home, { name, presence, mdns, upnp, ...declined })
       await chooseFreePorts(home, beside)

@@ -19,7 +19,7 @@ export function decide(reasons: readonly WaitReason[], before: FirstSeen, nowMs:
   const firstSeen = new Map<string, number>()
   let isWorking = false
   for (const reason of reasons) {
-    // Error messages contain counters and remaining times, which are not progress.
+    // Leave out the error message. Its counters and remaining times change, which would be mistaken for progress.
     const key = JSON.stringify({ ...reason, why: undefined })
     const sinceMs = before.get(key) ?? nowMs
     firstSeen.set(key, sinceMs)
@@ -53,13 +53,17 @@ export function pinReasons(info: PinInfo): WaitReason[] {
   // A null size marks a local pin, of which the cluster has no record yet.
   if (size === null) return [{ kind: 'untracked', pin, why }]
   if (state === 'held' || (state === 'waiting' && cause === 'members' && held + open > 0)) return []
-  // A member that was only asked for a copy may never start, for example if it is cut off from the majority.
+  // If the pin reports an obstacle, count it as copying only while a member is fetching it. A member that was merely
+  // asked for a copy may never start, for example if it is cut off from the majority.
   const isUnhindered = state === 'copying' && (why === undefined || cause === 'members')
   const isCopying = isUnhindered || places.some((place) => place.state === 'fetching')
   return [{ kind: isCopying ? 'copying' : obstacleOf(cause), pin, copies: held, wanted, why }]
 }
 
-/** True if only sleepers are offline, and counting their proven copies gives as many as are wanted and possible. */
+/**
+ * Whether there is no need to wait for the offline members that offer space: all of them are sleepers, and with their
+ * proven copies the content has as many copies as are wanted and possible. False if none is offline.
+ */
 export function sufficeWithSleepers(membership: Membership, copiesWithAway: number, wanted: number): boolean {
   const givers = membership.view().members.filter(({ capacity }) => capacity > 0)
   const away = givers.filter(({ peer }) => membership.member(peer)?.liveness === 'dead')

@@ -62,7 +62,8 @@ export class FolderWork {
     const reasons = [...merging, ...onDisk, ...copying]
     if (!isView) await folder.publishNow(signal)
     if (reasons.length > 0) return reasons
-    // The disk and the copies must have been checked for the same state.
+    // Check again if the state has changed meanwhile, since the disk and the copies must be checked for the same state.
+    // Also check again while another machine is on its first scan.
     if (folder.state.root !== root || this.#isReadElsewhere) return [{ kind: 'merging' }]
     const path = folder.options.path ?? null
     this.settled = {
@@ -114,7 +115,10 @@ export class FolderWork {
     return isHopeless ? replicationReasons(replication, { hasHolder: true }) : [writing]
   }
 
-  /** Whether a live machine is still on its first scan. Its first head may arrive after the merge. */
+  /**
+   * Whether another live machine is still on its first scan of the folder. It may publish its first head after we have
+   * merged, so the merge has to be repeated.
+   */
   get #isReadElsewhere(): boolean {
     return this.folder.others.some(
       ({ peer, isScanning }) => isScanning && this.#membership.member(peer)?.liveness === 'alive',

@@ -69,7 +69,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   // A hub, or a peer of an open network, has no folders and no copies.
   if (components.members.standing === 'none' && folder === undefined) return { folders: [], pins: 0 }
   requireMember(components)
-  // Wake the idle membership and store workers, but not those of directories, which would repeat the scans below.
+  // Wake the idle membership and store workers. Leave the directory workers idle, since `wait` does its own scans.
   for (const part of [deps.activities?.members, deps.activities?.store]) part?.note()
   let waiting: WaitRun | undefined
   const run = (signal: AbortSignal): Promise<Settled> => {
@@ -80,7 +80,7 @@ async function waitForWork(deps: WaitDeps, { folder, timeoutMs, ...options }: Wa
   try {
     return await (timeoutMs === undefined ? run(signal) : withDeadline(deps.clock, timeoutMs, 'waiting', run, options))
   } catch (error) {
-    // AbortSignal.timeout is the other way to set a limit.
+    // Report a timeout as UNSETTLED, whether it comes from `timeoutMs` or from the caller's `AbortSignal.timeout`.
     if (signal.aborted ? signal.reason?.name !== 'TimeoutError' : codeOf(error) !== 'TIMED_OUT') throw error
     const limit = timeoutMs === undefined || signal.aborted ? 'in time' : `after ${formatTime(timeoutMs)}`
     throw unsettled(`not done ${limit}`, waiting?.reasons ?? [])
@@ -174,7 +174,7 @@ class WaitRun {
       using view = await folders.read(name, this.#signal, { isKnown: async () => true })
       return await this.#folder(view.folder)
     } catch (error) {
-      // A member that did not answer may know the folder.
+      // If there are reasons to wait, report them instead: a member that did not answer may know the folder.
       if (this.#reasons.size > 0 && codeOf(error) === 'FOLDER_UNKNOWN') return []
       throw error
     }
@@ -195,7 +195,7 @@ class WaitRun {
     if (mounts.all(folder).length === 0) return
     await this.#follow(async (onStep) => {
       onStep({ kind: 'scanning' })
-      // Each directory is scanned later, when the others' ignore rules have been merged.
+      // Flush only the mounts. Directories are scanned later, once other machines' ignore rules have been merged.
       const { findings } = await commitPending(this.#deps, {
         folders: [],
         mounts: folder ?? 'all',
