@@ -59,7 +59,7 @@ export class Role<Command extends object, Answer extends object> implements Disp
 export function answerParent<Command extends object, Answer extends object>(
   answer: (command: Command) => Promise<Answer>,
 ): void {
-  // A parent that was killed cannot stop its children.
+  // Exit when the channel to the parent closes, because a parent that was killed cannot stop its children.
   process.on('disconnect', () => process.exit())
   process.on('message', (command: Command) => {
     answer(command).then(

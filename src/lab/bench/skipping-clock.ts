@@ -33,7 +33,8 @@ export function useSkippingClock(zeroMs: number): () => Promise<void> {
     const batchMs = (batchAt(clock.nowMs()) + 1) * times.batchEveryMs
     const byMs = batchMs - clock.nowMs()
     clock.skip(byMs)
-    // Advance the clock in small steps, or the scheduler would conclude that the machine had been suspended.
+    // Undo the skip on the wall clock, and repeat it in small steps with a scheduler tick after each. After one large
+    // jump, the scheduler would conclude that the machine had been suspended.
     clock.jump(-byMs)
     const steps = Math.ceil(byMs / times.idleCheckMs)
     for (let done = 0; done < steps; done++) {

@@ -10,7 +10,7 @@ import { pick } from '../sim/random.ts'
 /** The running peers, each with the index of its process and its address. */
 export type RunningPeers = ReadonlyMap<PeerId, { process: number; address: string }>
 
-/** By the number of a piece of content, the peer that has announced it. */
+/** Maps the number of a piece of content to the peer that has announced it. */
 export type Contents = ReadonlyMap<number, PeerId>
 
 export type Step = { atMs: number } & (
@@ -28,14 +28,14 @@ export interface Round {
   durationMs: number
   kills: number
   starts: number
-  /** Lookups of each kind. */
+  /** The number of lookups of each kind. */
   asks: { announce: number; find: number; closest: number }
 }
 
 /** The number of running peers whose addresses a new peer starts with. */
 const bootstrapCount = 3
 
-/** The steps of a round, by process. Each kind is spread evenly over the round. */
+/** Returns one list of steps per process. The steps of each kind are spread evenly over the round. */
 export function planRound(
   { roll, contents, processes, random }: { roll: RunningPeers; contents: Contents; processes: number; random: Random },
   { durationMs, kills, starts, asks }: Round,

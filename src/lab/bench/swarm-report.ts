@@ -17,15 +17,16 @@ import { p99 } from './load.ts'
 import { median } from './report.ts'
 import type { AskOutcome, Gauge } from './swarm-peers.ts'
 
-/** The statistics that a simulated network also provides. */
+/** The statistics that are available for both real and simulated networks. */
 interface Counted {
   lookups: number
   /** The fraction of lookups that succeeded. */
   succeeded: number
   hopsMedian: number
   hopsP99: number
-  /** The mean number of peers that a lookup asked. `failedMean` counts the asked peers that did not answer. */
+  /** The mean number of peers that a lookup asked. */
   askedMean: number
+  /** The mean number of asked peers that did not answer. */
   failedMean: number
 }
 

@@ -7,7 +7,7 @@ import { type Gauge, type Outcome, SwarmPeers } from './swarm-peers.ts'
 import type { Step } from './swarm-plan.ts'
 
 export type SwarmCommand =
-  /** `open` must be the first command. Its secret is base64. */
+  /** `open` must be the first command. `secret` is the cluster secret in base64. */
   { do: 'open'; secret: string; seed: number } | { do: 'run'; steps: Step[] } | { do: 'gauge' }
 
 export interface SwarmAnswer {

@@ -56,7 +56,10 @@ const calmLateMs = 100
 const calmEveryMs = 500
 const calmLimitMs = 20_000
 
-/** The most contents announced during warm-up. Each announcement contacts twenty servers, mostly on new connections. */
+/**
+ * The maximum number of pieces of content to announce during warm-up. Announcements are expensive: each contacts twenty
+ * servers, mostly on new connections.
+ */
 const contentsMost = 50
 
 export async function runSwarm(options: SwarmOptions): Promise<SwarmResult> {

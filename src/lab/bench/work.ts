@@ -1,5 +1,5 @@
 // `bench work`: measures what ordinary use of one folder costs three machines: saves, the rename of a large directory,
-// and a restart. Each figure includes the work until `potluck wait` returns. Peak memory is that of the largest
+// and a restart. Each figure includes the work until `potluck wait` returns. Peak memory is reported for the largest
 // process; the other figures are sums over the machines.
 import { randomBytes } from 'node:crypto'
 import { rename, writeFile } from 'node:fs/promises'

@@ -18,7 +18,7 @@ export class BlockDisk {
   /** Results cached until the disk changes, since checkers inspect every disk after each step. */
   #cache = { changes: 0, held: new Map<CID, boolean>(), pinned: new Map<CID, boolean>() }
 
-  /** True if the block is durable, and its bytes are right. */
+  /** True if the block is durable and matches its hash. */
   holds(cid: CID): boolean {
     return cached(this.#currentCache().held, cid, () => this.#holds(cid))
   }

@@ -23,7 +23,7 @@ export const startWallMs = Date.UTC(2030, 0, 1)
  */
 const leastTimerMs = 1
 
-/** Timers of at least this length count as periodic work when time is skipped. */
+/** `PeerClock.skip` treats timers of at least this length as periodic work, and fires them sooner. */
 const longTimerMs = 45_000
 
 /** More events than this at one instant are treated as an infinite loop. */
@@ -169,7 +169,10 @@ function isBefore(a: Event, b: Event): boolean {
 }
 
 const turns = { waiting: [] as (() => void)[], scheduled: 0 }
-/** Node drains microtasks between two immediates, so one pass of the event loop can serve this many turns. */
+/**
+ * The number of immediates to schedule at once. Node drains microtasks after each immediate, so each serves as one
+ * turn, and a whole batch needs only one pass of the event loop.
+ */
 const turnsPerPass = 64
 
 function turn(): Promise<void> {

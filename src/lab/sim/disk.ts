@@ -51,7 +51,7 @@ export class SimulatedDisk {
     return this.#mounted
   }
 
-  /** Simulates a crash, which a random prefix of the unsynced writes survives. */
+  /** Simulates a crash. A random number of the oldest unsynced writes survive, and the rest are lost. */
   crash(): void {
     const waiting = this.#mounted?.stop() ?? []
     this.#mounted = undefined
@@ -74,7 +74,7 @@ export class SimulatedDisk {
     }
   }
 
-  /** The disk is replaced by an empty one. */
+  /** Replaces the disk with an empty one. */
   wipe(): void {
     this.#mounted?.stop()
     this.#mounted = undefined

@@ -48,7 +48,7 @@ export interface Machine {
   sentBytes: number
   /** The machine refuses incoming connections, but can still dial. */
   refuses?: boolean
-  /** Without an uplink, a segment's delay depends on the zones and not on its size. */
+  /** Sets the delay and bandwidth of outgoing segments. If unset, their delay depends on the zones, not their size. */
   uplink?: Uplink
   /** Sees every write to a stream and every broadcast that is sent to this machine. */
   tap?: (bytes: Uint8Array) => void

@@ -42,7 +42,10 @@ export interface FaultsOptions<P extends Leaving> {
   lossesMost?: number
 }
 
-/** Within this time, a disk finishes one write and is in the middle of the next. */
+/**
+ * The window after the start of a write in which `cutPowerInWrite` cuts the power. It is long enough for the disk to
+ * finish that write and begin the next.
+ */
 const writesMs = 6
 const peersMost = 9
 /** The default limit on lost disks and machines. Data with three copies survives two losses. */
@@ -61,7 +64,7 @@ export class Faults<P extends Leaving> {
   readonly wiped = new Set<string>()
   /** Peers that have left or are lost. They are not started again, unless one that has left rejoins. */
   readonly gone = new Set<SimulatedPeer<P>>()
-  /** Machines that are lost, and to be forgotten. */
+  /** Machines that will never return, and that another member is told to forget. */
   readonly #lost = new Set<SimulatedPeer<P>>()
   /** The number of scheduled membership changes: members that are yet to be forgotten or to rejoin. */
   #pendingChanges = 0
@@ -129,8 +132,8 @@ export class Faults<P extends Leaving> {
     this.#healings++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
-    // The member that forgot a lost machine may have lost its own disk before the change spread. `members` then still
-    // lists the machine, and a user would forget it again.
+    // Forget every lost machine again. The member that first forgot it may have lost its own disk before the change
+    // spread. `potluck members` would then still list the machine, and a user would repeat the command.
     for (const lost of this.#lost) this.#scheduleForget(lost, forgetAgainMs)
   }
 
@@ -259,8 +262,9 @@ export class Faults<P extends Leaving> {
       if (this.#random.unit() < this.#rejoinShare) this.#later(this.#between(500, 10_000), () => this.#rejoin(peer))
       else {
         this.#pendingChanges--
-        // A wiped member has lost the counter of its claims. If it leaves before it learns the counter from the others,
-        // they ignore its claim as outdated. They then see it as dead, and a user would forget it.
+        // If the peer's disk was wiped earlier, also forget the peer. The wipe reset the counter of its membership
+        // claims. If it left before relearning the counter, the others ignore its claim to have left as outdated. They
+        // then see it as dead, and a user would forget it.
         if (this.wiped.has(peer.name)) this.#lost.add(peer)
         if (this.#lost.has(peer)) this.#scheduleForget(peer, forgetAgainMs)
       }
@@ -353,7 +357,8 @@ export class Faults<P extends Leaving> {
     const awayMs = this.#between(500, 10_000)
     this.#history.event(`${peer.name} loses its disk, and is back after ${seconds(awayMs)} s`)
     this.#cluster.wipe(peer)
-    // The founder needs an invite too: with an empty home directory and no invite it would be a new cluster of one.
+    // The cluster's founder was never invited, so give it the other members' addresses now. With an empty home
+    // directory and no invite, it would start a new cluster of one.
     if (peer.invitedBy.length === 0)
       peer.invitedBy = this.#members().flatMap((other) =>
         other === peer ? [] : [`${other.machine.address}/p2p/${other.peer}`],

@@ -24,7 +24,8 @@ export interface Request {
 
 export function checkObjects(requests: readonly Request[], judged: Judged): void {
   for (const [key, ofKey] of Map.groupBy(requests, ({ key }) => key)) {
-    // Several writes may each replace `absent`, since a key can be deleted again.
+    // Find the acknowledged conditional writes. Skip writes whose condition is `absent`: a key can be deleted
+    // repeatedly, so more than one of them may succeed.
     const replacing = ofKey.filter(
       ({ written, found, endMs }) => written && found && found !== absent && endMs < Infinity,
     )
@@ -54,7 +55,8 @@ export function isLinearizable(requests: readonly Request[]): boolean {
       const { startMs, found = value, notFound } = requests[at]!
       return startMs <= firstEndMs && found === value && notFound !== value
     })
-    // A read changes nothing, so it never hurts to take it first.
+    // If a read can come next, try only that order. A read leaves the value unchanged, so placing it first cannot make
+    // another request impossible.
     const read = possible.find((at) => requests[at]!.written === undefined)
     const without = (taken: number): number[] => left.filter((at) => at !== taken)
     return (read === undefined ? possible : [read]).some((at) => search(without(at), requests[at]!.written ?? value))

@@ -96,8 +96,9 @@ export class BucketWorkload implements Workload {
   }
 
   /**
-   * An acknowledged object must have had more than half of its copies. The full number is the `copies` setting, capped
-   * by the members that offer space as far as `peer` knows.
+   * Checks that an acknowledged object has reached a majority of its target number of copies, counting copies that
+   * faults have destroyed since. The target is the `copies` setting, capped by the number of members that offer space
+   * as far as `peer` knows.
    */
   #checkDurable(peer: Peer, object: ObjectInfo): void {
     const { ledger, judged } = this.#stage

@@ -27,7 +27,7 @@ export function destroyedTexts({ stage, leanTexts }: ClaimsWorkload, claimant: P
   return new Set(blocks.filter((block) => !isStored(block)).map(({ cid }) => `${cid}`))
 }
 
-/** True if a restore has failed only for earlier versions, all of which were destroyed before the loss. */
+/** True if earlier versions are all that a failed restore lacks, and each missing one is in `destroyed`. */
 export async function lacksOnlyDestroyed(
   peer: Peer,
   failure: string,

@@ -18,7 +18,8 @@ const { name } = folder
 
 /**
  * Whether the command `kind` on `peer` reports that the data would survive the loss of that machine (`risk`, `status`)
- * or of its house (`risk home`, `kit check`). `kit check` covers only that machine's own changes.
+ * or of its house (`risk home`, `kit check`). For `kit check`, the claim covers only the changes that were made on
+ * `peer`.
  */
 export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: ClaimKind): Promise<boolean> {
   const asking = programOf(peer).call(async (local, options) => {
@@ -54,7 +55,7 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   }
   cluster.fabric.unplugged.clear()
   faults.heal()
-  // The simulator's trash keeps a folder for a minute.
+  // Wait less if the folder is in the trash, because the simulator's trash keeps it for only a minute.
   await cluster.time.run(isInTrash ? 30_000 : 60_000)
   if (reader && claims.features.trash && files.values().some((texts) => !texts.has(undefined)))
     await throughTrash(world, claims, reader)

@@ -23,7 +23,7 @@ const checkers = {
 
 const calmMs = 30_000
 const hourMs = 3_600_000
-/** The number of fault-free periods after which a remaining finding counts as permanent. */
+/** The number of fault-free waits of `calmMs` after which a remaining finding counts as permanent. */
 const patience = 8
 const roomyBytes = 100e9
 
@@ -110,7 +110,7 @@ export class ClaimsRun {
       cluster.sleep(laptop)
       cluster.time.schedule(60_000 * random.unit(), () => cluster.wake(laptop))
     }
-    // The second laptop has no added disks.
+    // Choose a machine to lose an added disk. Exclude the second laptop, which has none.
     const running = cluster.running().filter((peer) => peer !== this.#claims.second?.peer)
     if (features.disks !== 'several disks' || running.length === 0) return
     this.#hasLostDisk = true
@@ -155,14 +155,15 @@ export class ClaimsRun {
         )
       const [first] = findings
       if (!first) break
-      // In a lean folder, an edit destroys the previous content if it has not been replicated yet.
+      // Accept permanently lost content if a disk was lost, or if the folder is lean or partial. In such a folder, an
+      // edit destroys the previous content if it has not been replicated yet.
       const mayLose = this.#hasLostDisk || features.use === 'lean' || features.use === 'partial'
       const rounds = followed.get(first.cause) ?? 0
       if (rounds >= patience && mayLose && first.loss === 'none') return false
       if (rounds >= patience)
         return judged.check(checkers.advice, false, `${first.message}; ${first.mend ?? 'no advice'}`)
       followed.set(first.cause, rounds + 1)
-      // Some work is tried again only hourly.
+      // If the finding persists, skip ahead an hour, because some work is retried only hourly.
       if (rounds >= patience / 2) cluster.skip(hourMs)
       if (first.remedy) await this.#follow(first)
     }
@@ -207,7 +208,7 @@ export class ClaimsRun {
     else judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
   }
 
-  /** Restarts the peer, since a simulated machine reads its capacity only at startup. */
+  /** Sets the capacity and restarts the peer, since a simulated machine reads its capacity only at startup. */
   #setCapacity(peer: Peer, capacity: number): void {
     const { cluster, history, faults, users } = this.#world
     history.event(`${peer.name} sets its capacity to ${capacity}`)
@@ -217,7 +218,10 @@ export class ClaimsRun {
     faults.start(peer)
   }
 
-  /** Runs the simulation until the call returns. Undefined if it does not, as after a crash of its machine. */
+  /**
+   * Runs the simulation until `question` settles, and returns its result. Returns undefined if it is still pending
+   * after three minutes, for example because its machine crashed.
+   */
   async #runUntilDone<T>(question: Promise<T>): Promise<T | undefined> {
     let isOver = false
     const asked = question.finally(() => {

@@ -12,8 +12,8 @@ import { type ClaimsWorkload, folder, saveInBucket, upload } from './workload.ts
 export const survivorChecker = 'a single survivor gives back every acknowledged write'
 
 /**
- * Requires a household without findings. Returns false without testing if no single machine is sure to have all data,
- * or if there is no way to recover from the chosen one.
+ * Call this only when `status` has no findings. Returns false without testing if the chosen survivor is not guaranteed
+ * to have all data, or if there is no way to recover from it.
  */
 export async function testSurvivor(world: World, claims: ClaimsWorkload): Promise<boolean> {
   const { cluster, faults, history, judged, random, users } = world
@@ -29,7 +29,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   if (!(await writeLast(world, claims, survivor))) return false
   const files = claims.expected()
   if (way === 'recover') {
-    // This write may be lost, but interrupting it must not lose earlier ones.
+    // Start one more write for the power cut to interrupt. It may be lost, but earlier writes must survive.
     upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(() => {})
     await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
   }

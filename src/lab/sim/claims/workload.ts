@@ -30,7 +30,10 @@ export const folder: FolderSpec = { name: 'files', root: `${restoredInto}/files`
 const { name } = folder
 const fullBytes = 60_000
 
-/** By path, the texts that the file may have: a write that failed may have been applied. Undefined: deleted. */
+/**
+ * Maps each path to the texts that the file may have. There can be several, because a write that failed may still have
+ * been applied. `undefined` in a set means that the file may be absent.
+ */
 export type Expected = Map<string, Set<string | undefined>>
 
 export class ClaimsWorkload implements Workload {
@@ -38,7 +41,7 @@ export class ClaimsWorkload implements Workload {
   readonly features: Features
   readonly machines: FolderMachines
   readonly doors: Doors
-  /** The features that have really been used. */
+  /** The features that this run has exercised so far. A feature can be drawn and never exercised. */
   readonly used = new Set<Feature>()
   /** By snapshot label, the expected files of the user who took the snapshot. */
   readonly snapshots = new Map<string, Expected>()
@@ -145,7 +148,10 @@ export class ClaimsWorkload implements Workload {
     })
   }
 
-  /** Writes or deletes a file. `isCommit` excludes deletions and long names, which bypass the bucket's commits. */
+  /**
+   * Writes or deletes a file. With `isCommit`, it never deletes or uses a long name, because those operations do not go
+   * through a bucket commit.
+   */
   async edit(peer: Peer, { isCommit = false } = {}): Promise<void> {
     const { random, users, history } = this.stage
     const files: Expected = this.#files.get(peer) ?? new Map()

@@ -34,8 +34,8 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
       ...plain.all().map(() => 'open'),
     ]
     judged.check('the conversion ends', left.length === 0, () => `${peer.name}: ${JSON.stringify(left)}`)
-    // A holder may keep plain copies in custody: it ignores a release that, by its own clock, is more than an hour
-    // older than the copy.
+    // Skip the check if this peer has plain copies in custody. That is allowed, because a holder ignores a release
+    // that, by its own clock, is more than an hour older than the copy.
     const isInCustody = programOf(peer)
       .store.pins.names('custody/group/')
       .some((name) => !name.includes('/private-'))

@@ -63,7 +63,7 @@ export class ConversionWorkload implements Workload {
     for (const peer of members) this.disks.learn(programOf(peer).components.ledger.all())
     this.disks.update()
     const { cluster, judged } = this.stage
-    // A lean machine stores blocks only temporarily.
+    // Do not count lean machines towards `wasReplicated`, because they store blocks only temporarily.
     const able = cluster.peers.filter(({ name }) => !isLean(this.machines.get(name).role))
     for (const write of this.writes) {
       const { cid } = write.block

@@ -1,5 +1,5 @@
-// User actions that expose the differences between file systems. All written files have the same size, so a scan that
-// does not read them can distinguish them only by other metadata, such as timestamps and file IDs.
+// User actions that expose the differences between file systems. All written files have the same size, so a scan must
+// either read them or tell them apart by other metadata, such as timestamps and file IDs.
 
 import type { Random } from '../../../base/random.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'

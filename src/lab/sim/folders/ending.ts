@@ -24,7 +24,7 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
     judged.check(same, folder.state.done === folder.state.root, `${name} has not written its state`)
     judged.add(same, disk.tree.size)
     for (const difference of await differencesOf(folder, disk)) judged.check(same, false, `${name} ${difference}`)
-    // Each machine is a preferred holder, and must have proven its copy.
+    // Expect one proven copy per member, because every machine here is a preferred holder of the folder.
     const [status] = await Array.fromAsync(program.peer.folders.status(machines.folder.name))
     const { state, copies } = status!.replication!
     judged.check(

@@ -58,7 +58,7 @@ export class MemoryFiles implements MemoryTree {
   nameBytesMax = Number.POSITIVE_INFINITY
   /** Called for each change; true drops its watcher event. */
   losesEvent: () => boolean = () => false
-  /** What a sync acknowledges without making it durable. */
+  /** The data that `sync` reports as durable although a power cut can still lose it. */
   liesAbout: 'nothing' | 'bytes' | 'bytes and names' = 'nothing'
   readonly #clock: Pick<Clock, 'nowMs'>
   /** All files, symbolic links and directories, by absolute path. Nodes are replaced, never changed. */

@@ -1,5 +1,6 @@
-// The behavior of real file systems, for the simulated disk. Those that Linux can mount are compared with real mounts
-// in test/folders/real-disks/personalities.slow.test.ts; docs/internals/platform-tests.md lists them.
+// The behavior of real file systems, for the simulated disk. Where Linux can mount the file system,
+// test/folders/real-disks/personalities.slow.test.ts compares the simulation with a real mount.
+// docs/internals/platform-tests.md lists those file systems.
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
 
 export interface Personality {
@@ -20,13 +21,13 @@ export interface Personality {
   exchanges: boolean
   /** An open file cannot be read, renamed or removed, nor can a directory above it be renamed. */
   locksOpenFiles?: boolean
-  /** The watcher reports when it has lost events. libuv forwards that only on Windows. */
+  /** True if the watcher reports that it has lost events. libuv passes such reports on only on Windows. */
   reportsLostEvents?: boolean
 }
 
 /**
- * Folds case like NTFS and exFAT. They map each UTF-16 unit through a table, so `ß` differs from `SS`. The table has
- * only reversible pairs.
+ * Folds case like NTFS and exFAT. They map each UTF-16 unit through a table, so `ß` differs from `SS`. The table
+ * converts a letter to uppercase only if converting it back gives the same letter.
  */
 const upcase = (name: string): string =>
   name.replace(/./gs, (unit) => (unit.toUpperCase().toLowerCase() === unit ? unit.toUpperCase() : unit))

@@ -76,7 +76,8 @@ export class UserDisk {
     this.#files.losesEvent = () => random.unit() < lostShare
     this.#files.liesAbout = isPlain ? 'nothing' : pick(random, ['nothing', 'bytes'] as const)
     this.#files.makeFolder(home, pick(random, [1, 2]))
-    // Without birth times, the sync engine recognizes a disk by its files. No user action changes this file.
+    // Create a file that no user action changes. On a disk without birth times, the sync engine needs such a file to
+    // recognize the disk.
     this.write('keep', `keep ${root}`, { isPrivate: false })
     this.description = `${this.personality ?? 'an ideal disk'}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
   }
@@ -148,7 +149,8 @@ export class UserDisk {
     if (target && target !== node && [node.kind, target.kind].includes('folder')) return false
     if ([from, to].some((path) => this.#files.isLocked(this.#at(path)))) return false
     const moved = [...this.tree].filter(([path]) => isBelow(`${path}/`))
-    // Skip files that a power cut has damaged, since renaming one would make it the user's own file.
+    // Refuse to move a file that a power cut has damaged. The rename would make the damaged content look like a file
+    // that the user created.
     if (moved.some(([, cid]) => cid !== null && !this.#writings.has(cid))) return false
     this.#act(to, () => {
       this.#files.makeFoldersAbove(this.#at(to))
@@ -189,7 +191,8 @@ export class UserDisk {
     }
     // Each change waits for a timer, so none completes after a crash has stopped the clock.
     const files = this.#files.process(() => sleep(clock, 1 + 4 * this.#random.unit()))
-    // A change that the program has not seen yet moves with a directory that it renames.
+    // When the program renames a directory, the user's unreported changes in it move too. Copy the user's logged
+    // actions to the new paths, so that `#check` accepts reports of them there.
     const rename: typeof files.rename = (from, to) => {
       const [before, after] = [from, to].map((path) => `${this.normalized(path.slice(this.root.length + 1))}/`) as [
         string,

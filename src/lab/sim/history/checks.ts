@@ -40,7 +40,8 @@ function usersOf({ stage, machines }: HistoryView): Peer[] {
 export async function checkVersions(view: HistoryView, judged: Judged): Promise<void> {
   const { record, machines, realMs } = view
   const users = usersOf(view)
-  // A machine whose clock is behind keeps the versions that have expired for the others.
+  // Compare full states only among machines whose clocks are not behind. A machine with a slow clock still keeps
+  // versions that have expired for the others, so only its current files must match.
   const timely = users.filter((peer) => view.momentAt(peer).clockMs > startWallMs + realMs - times.folderClockSlackMs)
   const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
   const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
@@ -96,7 +97,8 @@ export async function restoreAndCheck(
 ): Promise<void> {
   const { record, stage } = view
   const folder = view.folderAt(peer)
-  // If a machine with a slower clock replaced a version, there may be no time at which it was current.
+  // Choose only versions that a time identifies. For example, if a machine with a slower clock replaced a version,
+  // there may be no time at which that version was current.
   const isTimed = (one: SharedVersion): boolean =>
     !one.wasRolledBack && !record.hasExpired(one, view.realMs) && one.atMs < one.untilMs && !record.isAmbiguous(one)
   const known = record.all.filter((one) => folder && hasSeen(folder.state.state.vector, one.dot) && isTimed(one))
@@ -112,8 +114,8 @@ export async function restoreAndCheck(
     ]
     record.changing(path, (other) => isCurrentIn(before, other), view.momentAt(peer))
     const [changes, began] = [record.changes.get(path), view.momentAt(peer)]
-    // On a slow disk, a concurrent version can be written between the listed time of `one` and the moment when `one`
-    // was stored.
+    // `one.atMs` was taken after the write finished, so on a slow disk it is later than the time that the folder lists
+    // for `one`. If another version falls between the two times, restore to the listed time.
     const entries = [...(before?.live ?? []), ...(before?.past ?? [])]
     const listedMs =
       entries.find(({ dot }) => dot.writer === one.dot.writer && dot.count === one.dot.count)?.atMs ?? one.atMs
@@ -126,7 +128,7 @@ export async function restoreAndCheck(
     const isOwnOrOld = ([writer, count]: [string, number]): boolean =>
       machineOf({ writer }) === peer.name || hasSeen(vector, { writer, count })
     const isAlone = changes === record.changes.get(path) && [...folder.state.state.vector].every(isOwnOrOld)
-    // The restore has also replaced the versions that arrived while it ran.
+    // Record the change again, because the restore may also have replaced versions that arrived while it ran.
     const hasArrived = ({ dot }: SharedVersion): boolean =>
       !hasSeen(vector, dot) && hasSeen(folder.state.state.vector, dot)
     record.changing(path, (other) => hasArrived(other) || isCurrentIn(before, other), {

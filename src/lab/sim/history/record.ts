@@ -35,8 +35,9 @@ export interface Moment {
 
 export class VersionRecord {
   readonly all: SharedVersion[] = []
-  /** By path, the number of calls to `changing`. `#restored` counts the versions that restores may have made. */
+  /** By path, the number of calls to `changing`. */
   readonly changes = new Map<string, number>()
+  /** By path, the number of versions that restores may have created. */
   readonly #restored = new Map<string, number>()
   readonly #keepMs: number
 
@@ -56,8 +57,9 @@ export class VersionRecord {
   }
 
   /**
-   * Records a new version. `before` is the version vector before the write. It helps to find the write's dot in `tag`,
-   * which may also list another machine's write of the same content.
+   * Records a new version. `tag` may also list another machine's write of the same content, so the version's dot is the
+   * one that belongs to `machine` and is not in `before`, the version vector before the write. Records nothing if there
+   * is no such dot.
    */
   written(
     what: Pick<SharedVersion, 'path' | 'cid' | 'text' | 'atMs' | 'replaced'>,
@@ -84,7 +86,10 @@ export class VersionRecord {
     this.#restored.set(path, (this.#restored.get(path) ?? 0) + entries)
   }
 
-  /** Marks the versions that a rollback destroyed. `remains`: some machine still has the write and its content. */
+  /**
+   * Marks the versions that a rollback destroyed. `remains` must return true if some machine still has the version and
+   * its content.
+   */
   rolledBack(remains: (one: SharedVersion) => boolean): void {
     for (const one of this.all) one.wasRolledBack ||= !remains(one)
   }
@@ -94,8 +99,9 @@ export class VersionRecord {
   }
 
   /**
-   * Whether thinning may drop a version. A file keeps its most recent versions, and those that were current on the
-   * hour. On the losing side of a conflict, timestamps decide which are the most recent.
+   * Whether thinning may drop a version. A file keeps its most recent versions, and those that were current at a full
+   * hour. If the path's newest version does not descend from `one`, as after a lost conflict, versions that only have a
+   * later timestamp also count as more recent.
    */
   mayBeThinned(one: SharedVersion): boolean {
     const { path, endedMs, atMs, untilMs } = one
@@ -108,7 +114,10 @@ export class VersionRecord {
     return later.length + (this.#restored.get(path) ?? 0) >= mapLimits.versionsLast
   }
 
-  /** True if a slightly slow clock dated a later write of the path earlier, so that both were current at `one.atMs`. */
+  /**
+   * True if a later write to the same path has a timestamp at or shortly before `one.atMs`, because its machine's clock
+   * was slightly slow. A restore to that time could then bring back either version.
+   */
   isAmbiguous(one: SharedVersion): boolean {
     const isJustBefore = ({ atMs }: SharedVersion): boolean =>
       atMs <= one.atMs && atMs >= one.atMs - times.folderClockSlackMs

@@ -53,7 +53,8 @@ export class Snapshots {
   }
 
   /**
-   * Kills the program, restores a snapshot, and restarts the program, often partitioned. `work` runs about 1 s later.
+   * Kills the program, restores `part` from a random snapshot, and restarts the program. In half of the cases the
+   * machine is also cut off for a while. `work` runs about 1 s later, unless the users have stopped working.
    */
   rollBack(peer: Peer, part: Part, faults: Faults<PeerProgram>, work: () => void): void {
     const { stage, machines, record, name, kept } = this.#workload

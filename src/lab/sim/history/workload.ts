@@ -139,23 +139,25 @@ export class HistoryWorkload implements Workload, HistoryView {
     edits: readonly Edit[],
   ): Promise<(tags: (string | undefined)[]) => void> {
     const [{ vector }, before] = [shared.state, this.momentAt(peer)]
-    // Paths whose version the folder has already replaced. Deleting such a file changes nothing.
+    // Paths at which the folder has already replaced the version that was on this disk. Deleting such a file does not
+    // change the folder, so the deletion is not passed to `snapshots.reported`.
     const overtaken = new Set<string>()
     for (const { path, before: tag } of edits.filter(({ isSuspect }) => !isSuspect)) {
       const row = await rowOf(shared, path)
       this.record.changing(path, (one) => isCurrentIn(row, one), before)
-      // The version of a conflict copy is recorded under the original path.
+      // Editing a conflict copy replaces a version that is logged under the original path, so record a change there
+      // too.
       for (const copy of this.record.tagged(tag).filter((one) => one.path !== path))
         this.record.changing(copy.path, (one) => one === copy, before)
       if (!row?.live.some(({ dot }) => tag && parseTag(tag).dots.has(keyOfDot(dot)))) overtaken.add(path)
     }
     return (tags) => {
       const after = this.momentAt(peer)
-      // Nothing is known of the write's time if the clock was set meanwhile.
+      // Treat the write's time as unknown if the machine's clock jumped during the write.
       const isTimed = Math.abs(after.clockMs - before.clockMs - (after.realMs - before.realMs)) < 1
       for (const [at, { path, now, before: tag, isSuspect }] of edits.entries()) {
-        // A save that coincides with the program setting the file's time looks like corruption, so it is held for the
-        // user to decide.
+        // Skip suspect edits, whose files are held for the user to decide. They occur here because a save looks like
+        // corruption if it coincides with the program setting the file's time.
         if (isSuspect) continue
         if (now || !overtaken.has(path)) this.snapshots.reported(peer, edits[at]!)
         const text = now?.type === 'file' && this.#texts.get(`${now.cid}`)

@@ -91,7 +91,7 @@ export class HouseholdWorkload implements Workload {
     if (judged.check('the NAS alone takes writes', isDone, `${key} is refused`)) this.#objects.set(key, text)
   }
 
-  /** Which machine has which block of a file or an object, as `MACHINE has block INDEX`. */
+  /** Lists the written blocks that each machine has, as strings of the form `MACHINE has block INDEX`. */
   holdings(peers: readonly Peer[] = this.#stage.cluster.peers): Set<string> {
     const held = ({ name, disk }: Peer): string[] =>
       this.#blocks.flatMap((cid, at) => (disk.blocks.holds(cid) ? [`${name} has block ${at}`] : []))

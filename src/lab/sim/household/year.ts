@@ -14,7 +14,9 @@ const hourMs = 3_600_000
 /** Long enough for machines to notice that another is absent, and to stop waiting for its restart. */
 const noticeMs = 50_000
 const limitMs = 600_000
-/** The longest single skip. It is shorter than the absence after which a member distrusts its records. */
+/**
+ * The longest single skip. It is short enough that no member concludes that it was away too long to trust its records.
+ */
 const skipMostMs = 27 * dayMs
 
 export class Year {

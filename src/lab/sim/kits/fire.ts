@@ -95,7 +95,7 @@ async function restore(kits: KitsWorkload, paper: Paper, before: Before, judged:
   const folder = program.folderOf(privateFolder)
   if (kit?.isRevoked) judged.check(checkers.refused, codeOf(error) === 'RECOVERY_REFUSED' && !folder, said)
   if (isServed(before.ledger, paper) && before.isHeld) judged.check(checkers.works, !error && !!folder, said)
-  // A kit need not restore the folder if the ledger does not give the kit the folder's keys.
+  // Check for missing files only if the folder was restored, or if the ledger gives this kit the folder's keys.
   const isMeant = folder !== undefined || isServed(before.ledger, paper)
   const lacking = isMeant ? await lackingOn(kits, fresh, before.files) : undefined
   if (lacking) judged.check(checkers.fails, error !== undefined, `${said}, and ${lacking} is missing`)

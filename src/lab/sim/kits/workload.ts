@@ -103,7 +103,8 @@ export class KitsWorkload implements Workload {
         const graph = new Graph()
         for (const statement of statements) if (known.has(statement.id)) graph.add(statement)
         if (isServed(graph.state, paper) !== false) continue
-        // A kit gets the keys of the whole history if it is admitted again, or if its revocation is overruled.
+        // Skip the write if the kit may have regained access since, by being admitted again or because its revocation
+        // was overruled. The kit then rightly gets the keys of the whole history.
         if (statements.some((statement) => !known.has(statement.id) && mayAdmit(statement, paper, graph.state)))
           continue
         if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue

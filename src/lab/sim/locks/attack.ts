@@ -60,9 +60,10 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
         `${peer.name} cannot read ${path}`,
       )
   }
-  // A wrong clock may have set an expiry date far in the future. Then only `lock.max` ends the lock.
+  // Skip past `lock.max`. A wrong clock may have set an expiry far in the future, and only that limit ends such a lock.
   await pass(programOf(holders[0]!).peer.settings['lock.max'] + 2 * dayMs)
-  // A folder that survived the attack copies its locks into new groups, so they may take longer to end.
+  // If locks remain, reconnect the machines and allow more time. A folder that survived the attack copies its locks
+  // into new groups, which can delay their end.
   const hasLocks = (peer: Peer): boolean => lockedHere(programOf(peer).components).length > 0
   if (holders.some(hasLocks)) cluster.fabric.heal()
   for (let count = 0; count < 3 && holders.some(hasLocks); count++) await pass(times.lockForeverMs / 5, 10 * settleMs)

@@ -76,7 +76,7 @@ function closingInChart(paths: readonly ClosingIn[]): LineChart {
     series: paths.map(({ method, left }) => ({
       name: method,
       colour: colourOf(method),
-      // A logarithmic axis cannot show 0.
+      // Draw a count of 0 as 1, since a logarithmic axis cannot show 0.
       points: left.map((count, step) => [step, Math.max(1, count)] as const),
     })),
   }

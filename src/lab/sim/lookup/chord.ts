@@ -51,7 +51,10 @@ export class Chord implements Method {
     return (population.firstFrom(key) - node + population.size) % population.size
   }
 
-  /** The next hop: the farthest responding node that `at` knows before the key. */
+  /**
+   * Returns the next hop: the farthest node that `at` knows, that does not pass the key, and that responds. Undefined
+   * if none responds.
+   */
   #step(asker: number, at: number, first: number, trip: LookupResult): number | undefined {
     const { size } = this.#world.population
     const left = (first - at + size) % size

@@ -100,7 +100,8 @@ export class Kademlia implements Method {
     // The nearest contacts are in the bucket of the first bit in which the node and the key differ.
     const found = shared < 32 ? this.#bucket(node, shared) : []
     if (found.length >= copies) return found.slice(0, copies)
-    // Next are the buckets with longer common prefixes, then those with shorter and shorter ones.
+    // If that bucket has too few, add the buckets that share a longer prefix with the node. Then add buckets with ever
+    // shorter prefixes until there are enough contacts.
     for (let bits = shared + 1; bits < 32 && this.#hasOthers(node, bits); bits++)
       found.push(...this.#bucket(node, bits))
     for (let bits = shared - 1; bits >= 0 && found.length < copies; bits--) found.push(...this.#bucket(node, bits))

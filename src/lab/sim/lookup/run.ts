@@ -45,8 +45,9 @@ export interface LookupRow {
   byHops: number[]
   /** The theoretical number of steps with all nodes online. */
   expectedHops: number
-  /** Nodes asked by a lookup, and messages sent for it, on average. */
+  /** The mean number of nodes that a lookup asked. */
   asked: number
+  /** The mean number of messages sent for a lookup. */
   messages: number
   tookMs: Spread
   /** The mean size of a routing table. */

@@ -16,7 +16,10 @@ export function kademliaSteps(nodes: number): number {
   return Math.max(1, Math.log2(places(nodes)) / bits)
 }
 
-/** One finger hop for each 1 bit of the distance, which is half of the bits, plus a final hop to a successor. */
+/**
+ * A lookup takes one finger hop for each bit that is set in its distance to the key, on average half of the bits. One
+ * final hop goes to a successor.
+ */
 export function chordSteps(nodes: number): number {
   return 1 + Math.log2(places(nodes)) / 2
 }

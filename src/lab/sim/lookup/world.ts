@@ -1,12 +1,12 @@
 // The model that all lookup methods share: which nodes are offline, how long a query takes, and what is measured.
-// Latencies are those of the internet, and a node that is not connected yet must be dialed first.
+// Latencies are typical of the internet, and a node that is not connected yet must be dialed first.
 import { limits } from '../../../core/limits.ts'
 import { networkTimes } from '../../../network/p2p/limits.ts'
 import type { Population } from './population.ts'
 
 /** The result and cost of one lookup. */
 export interface LookupResult {
-  /** A node that has the record was found. */
+  /** True if the lookup found a node that has the record. */
   isFound: boolean
   /**
    * Steps to the node that has the record: 1 for a contact of the asker, 2 for a contact of that contact, and so on.
@@ -14,8 +14,9 @@ export interface LookupResult {
   hops: number
   /** The number of queries and responses. */
   messages: number
-  /** The number of nodes asked. `failed` counts the asked nodes that did not answer. */
+  /** The number of nodes asked. */
   asked: number
+  /** The number of asked nodes that did not answer. */
   failed: number
   tookMs: number
 }

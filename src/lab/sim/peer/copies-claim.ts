@@ -3,8 +3,8 @@
 import type { Status } from '../../../api/peer.ts'
 
 /**
- * Causes of an unsafe verdict that are unrelated to copies. They are ignored, or they would hide a false report of
- * enough copies.
+ * Causes of an unsafe verdict that are unrelated to copies. They are ignored. Otherwise such a cause would make the
+ * result unsafe, and the checkers would miss a peer that wrongly believes it has enough copies.
  */
 const otherCauses = ['keyUnprinted', 'kitOutdated', 'lock', 'held', 'unshareable', 'localChanges']
 

@@ -52,7 +52,10 @@ export class Dags {
     return this.names.get(keyOfBlock(cid)) ?? `${cid.code === codecs.raw ? 'block' : 'node'} ${cid}`
   }
 
-  /** The given roots and their known descendants, each once, even if lost. Omits CIDs that imply their own bytes. */
+  /**
+   * The given roots and their known descendants, each once, even if lost. Omits blocks that need no storage because
+   * their bytes can be derived from the CID.
+   */
   blocksOf(...waiting: CID[]): CID[] {
     const found = new Map<string, CID>()
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {

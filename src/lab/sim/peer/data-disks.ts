@@ -57,7 +57,10 @@ export function unplugDisk(world: World, peer: Peer): void {
   })
 }
 
-/** Destroys one of at least two working disks, and returns its path for `disks.remove`. False if there are fewer. */
+/**
+ * Destroys a random working data disk, and returns its path for `disks.remove`. Does nothing and returns false unless
+ * the machine has at least two working added disks.
+ */
 export function killDisk(world: World, peer: Peer): string | false {
   const { history, random, ledger, judged } = world
   const { blocks } = peer.disk
@@ -67,8 +70,8 @@ export function killDisk(world: World, peer: Peer): string | false {
   const lost = ledger.destroy(peer, () => blocks.kill(path))
   history.event(`${path} of ${peer.name} dies with ${lost.length} blocks`)
   const { run } = peer
-  // Wait by the machine's own clock, which pauses during sleep. The delay is generous, since the disk may be slow or
-  // busy with a removal.
+  // Check later that the store has noticed the loss. The timer uses the machine's own clock, which pauses during sleep.
+  // Its delay is generous, since the disk may be slow or busy with a removal.
   run!.clock.timer(10 * storeTimes.diskCheckMs, () => {
     const store = peer.run === run ? run!.program?.store : undefined
     if (!store) return

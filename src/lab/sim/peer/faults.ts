@@ -143,8 +143,9 @@ function heldShare({ random }: World, { disk }: Peer, share: number): CID[] {
 }
 
 /**
- * Corrupts blocks. Only the checks of the pool workload tolerate losses, so a block that is not content of that
- * workload is corrupted only if two other machines have it, unless `rotsAnything` is set.
+ * Corrupts some of these blocks on `peer`. Content of the pool workload may always be corrupted, since only that
+ * workload's checks tolerate losses. Any other block is corrupted only if two other machines have it, or if
+ * `rotsAnything` is set.
  */
 function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, peer: Peer, cids: readonly CID[]): void {
   const sealed = rights?.witness.disks

@@ -70,7 +70,7 @@ export class CopyLedger {
     return this.#lossesOf(cid).map(({ peer }) => peer)
   }
 
-  /** How many copies of a block have been taken away since the run began. */
+  /** The number of copies of a block that were lost since the run began. `kind` restricts it to one kind of loss. */
   count(cid: CID, kind?: Loss['kind']): number {
     return this.#lossesOf(cid).filter((loss) => kind === undefined || loss.kind === kind).length
   }
@@ -80,7 +80,7 @@ export class CopyLedger {
     return this.#losses.every(({ untilMs }) => untilMs <= this.#cluster.time.nowMs)
   }
 
-  /** Corrupts those of the blocks that the member holds, and returns them. */
+  /** Corrupts each of these blocks that the member holds, and returns the corrupted ones. */
   rot(peer: Peer, cids: readonly CID[]): CID[] {
     this.update()
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
@@ -99,20 +99,26 @@ export class CopyLedger {
     return lost
   }
 
-  /** Records that a machine releases its copies by becoming lean or partial. This counts like leaving. */
+  /**
+   * Records that a machine releases its copies by becoming lean or partial. The loss has the kind `left`, and is not
+   * excused: a status must stop counting these copies at once.
+   */
   giveUp(peer: Peer, cids: readonly CID[]): void {
     const held = cids.filter((cid) => peer.disk.blocks.holds(cid))
     this.#add(held, { peer, kind: 'left', sinceMs: this.#nowMs }, this.#cluster.time.nowMs)
   }
 
-  /** Runs a scrub. Rot that existed at its start counts as detectable once it ends. */
+  /** Runs a scrub. Corruption that existed when the scrub started counts as detectable once it ends. */
   async scrub(peer: Peer, program: PeerProgram): Promise<void> {
     const unread = this.#losses.filter((loss) => loss.peer === peer && loss.sinceMs === undefined)
     await program.peer.verify()
     for (const loss of unread) loss.sinceMs ??= this.#nowMs
   }
 
-  /** Records disks that were wiped or taken away since the last call, and ends excuses that have run out. */
+  /**
+   * Records the loss of all copies on machines that were wiped or have gone since the last call. A loss that has been
+   * detectable for `noticeMs` stays excused for only another `catchUpMs`.
+   */
   update(): void {
     const { gone, wiped } = this.#deps.faults
     for (const peer of this.#cluster.peers) {

@@ -44,7 +44,10 @@ export class FolderMachines {
     return this.#all.get(name)!
   }
 
-  /** Returns a starting machine's role and disk, which its first start creates. `blocks` is the disk of its store. */
+  /**
+   * Returns a starting machine's role and user disk, and creates both at its first start. `blocks` is the disk of its
+   * store. If that disk has been replaced, the user disk is replaced too in half of the cases.
+   */
   start(ports: MachinePorts, blocks: BlockDisk, { isStorage }: { isStorage: boolean }): Machine {
     const { folder, roles, hasQuirks } = this.#options
     const newDisk = (): UserDisk => new UserDisk(ports, this.#writings, { isPlain: !hasQuirks, root: folder.root })

@@ -8,8 +8,9 @@ import type { Role } from './program.ts'
 import { dayMs, type Shape } from './stage.ts'
 
 export interface Preset {
-  /** `peers` and `steps` are the defaults of the command's options. */
+  /** The default number of peers. */
   peers: number
+  /** The default number of steps. */
   steps: number
   peersMin: number
   bugs: readonly BugName[]

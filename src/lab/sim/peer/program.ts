@@ -224,14 +224,15 @@ export class PeerProgram implements Leaving {
     await this.call((_, options) => waitForCopies(this.#pinning, root, { copies, offload: true }, options))
   }
 
-  /** Bypasses the public operation, which would also found a new cluster. A simulated machine may rejoin instead. */
+  /**
+   * Leaves the cluster. Bypasses the public operation, which would also found a new cluster, because a simulated
+   * machine may rejoin the old one.
+   */
   leave(): Promise<void> {
     return leaveCluster(this.components, this.#clock, {})
   }
 
-  /**
-   * Bypasses the public operation, which refuses to forget a machine that seems alive. Simulations forget those too.
-   */
+  /** Forgets a member, even one that seems alive. Bypasses the public operation, which would refuse that. */
   forget(peer: PeerId): Promise<void> {
     return this.components.members.forget(peer)
   }

@@ -34,7 +34,10 @@ export class ReleaseWatch {
   readonly #onlyCopies = new Map<Peer, Map<string, OnlyCopy>>()
   /** By ID, the state of each plain folder as it was last seen on each machine. */
   readonly #states = new Map<string, Map<Peer, State>>()
-  /** Folders that were removed or made private. A conversion has checks of its own. */
+  /**
+   * The IDs of folders that were removed or made private. Their blocks no longer count as needed here; ../conversion/
+   * checks converted folders.
+   */
   readonly #ended = new Set<string>()
 
   constructor(world: World) {
@@ -55,7 +58,7 @@ export class ReleaseWatch {
       const dag =
         reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
       if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, and nobody has removed ${dag.name}`)
-      // The check throws only if the manifest is lost.
+      // Ignore errors: `#checkProven` throws only if the group's manifest is lost, and then it cannot check anything.
       if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
       return undefined
     }
@@ -101,8 +104,9 @@ export class ReleaseWatch {
   }
 
   /**
-   * Whether a block is exempt from the check: another machine has it, possibly in a lean directory, or one of its
-   * copies has been lost, which an audit may have missed.
+   * Whether a block is exempt from the check. It is if another machine stores it, or if it was added on a machine that
+   * has been lean and may have it as a file. It is also exempt once any copy has been lost, since an audit may have
+   * missed that loss.
    */
   #isExcused(peer: Peer, cid: CID): boolean {
     const { cluster, ledger, pool } = this.#world
@@ -119,7 +123,10 @@ export class ReleaseWatch {
     return [...below(false), ...below(true).filter(({ code }) => code !== codecs.raw)].map(keyOfBlock)
   }
 
-  /** The keys of the blocks of live pins and current files. With concurrent states, only blocks common to all count. */
+  /**
+   * The keys of the blocks of live pins and current files. If machines have concurrent states of a folder, a block
+   * counts only if all of that folder's states contain it.
+   */
   #needed(): string[] {
     const keysOf = (roots: CID[]): string[] => this.#dags.blocksOf(...roots).map(keyOfBlock)
     const current = this.#states.entries().flatMap(([id, byPeer]) => {
@@ -146,7 +153,8 @@ export class ReleaseWatch {
     const get = async (cid: CID): Promise<Block> =>
       Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)
     const manifest = name.includes(groupPrefix) ? await readManifest({ get }, root) : undefined
-    // The machine that created a group may be one of its holders.
+    // Find the machines whose copies remain after the release. That includes this one if it releases only the
+    // `manifest/` root that it had as the group's creator, and is also a proven holder.
     const staying = cluster.peers.filter(
       (one) => one !== peer || (name.startsWith('manifest/') && proving.includes(one)),
     )

@@ -30,14 +30,19 @@ export type PeerResult = RunResult<PeerHistory> & { moved?: Moved }
 const tightBytes = 250_000
 const wholePinBytes = 10_000_000
 const callLimitMs = 600_000
-/** While the cluster settles, each round skips long enough for all hourly work to become due, and then runs. */
+/**
+ * The rounds in which the cluster settles. Each skips `skipMs`, so that all hourly work becomes due, and then runs for
+ * `runMs`. There are up to `most` rounds, and the ones numbered in `long` skip days instead.
+ */
 const round = { skipMs: 65 * 60_000, runMs: 22_000, most: 14, long: [7, 11] }
 /**
- * One skip during a year of absence. It is shorter than the absence after which a member distrusts its records, so only
- * the partitioned writer reaches that limit.
+ * The length of each skip while a writer is cut off for a year. A member distrusts its records after a long absence.
+ * One skip is too short to cause that, so it happens only to the writer.
  */
 const monthMs = 27 * dayMs
-/** More simulator events per machine and second indicate a busy loop. An idle machine stays below a tenth of this. */
+/**
+ * A machine that causes more simulator events per second is in a busy loop. An idle one stays below a tenth of this.
+ */
 const eventsPerSecondMax = 200
 const atRest = 'the cluster comes to rest'
 
@@ -217,8 +222,8 @@ class PeerModel extends Model<PeerProgram, Operation> {
     let restless: string[] = []
     for (let count = 1; count <= round.most; count++) {
       // Some rounds skip days, after which the groups of an interrupted add or a lost writer are released. These rounds
-      // come late, so that most runs end before versions expire. With roles, expired content stays in custody for one
-      // more retention period.
+      // come late, so that most runs end before versions expire. The last of them may skip further, because in a
+      // cluster with roles, expired content stays in custody for one more retention period.
       const longMs = times.folderAwayMs + dayMs + (count === round.long.at(-1) ? this.#defaultCustodyMs() : 0)
       restless = await this.#round(round.long.includes(count) ? longMs : round.skipMs)
       const isCalm = restless.length === 0 && this.clients.isIdle && (shape.rights?.expels || this.agree())
@@ -274,8 +279,9 @@ class PeerModel extends Model<PeerProgram, Operation> {
   }
 
   /**
-   * The state that must not change once the cluster has settled. Of the blocks, only leaves count: a full member
-   * fetches manifests and inner nodes to compute their size whenever it is asked to hold them.
+   * The state that must not change once the cluster has settled. It includes leaf blocks only. Manifests and inner
+   * nodes come and go, because a member without free space fetches them to compute the content's size whenever it is
+   * asked to hold that content.
    */
   #stateOf(peer: Peer): Set<string> {
     const { components, online, recordVersions } = programOf(peer)

@@ -53,9 +53,7 @@ export interface Stage extends ModelDeps<PeerProgram, PeerHistory> {
   shape: Shape
   users: Users
   ledger: CopyLedger
-  /**
-   * Collects the violations that fail the run for good, unlike violations that may disappear as the cluster settles.
-   */
+  /** Collects violations that always fail the run. Checks that are repeated while the cluster settles use their own. */
   judged: Judged
   /** Machines that were admitted as storage, and never get another role. */
   storage: Map<Peer, Ticket>

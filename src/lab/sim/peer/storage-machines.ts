@@ -1,5 +1,5 @@
-// Admits storage machines to a simulated cluster, which turns roles on.
-// The effect is that of redeeming a ticket, without connecting to the admin's door.
+// Admits storage machines to a simulated cluster, which turns roles on. Each machine gets what it would get by
+// redeeming a ticket, but does not connect to the admin's door.
 import { keysOf, secretsOf } from '../../../network/p2p/secrets/secrets.ts'
 import { type Peer, programOf } from './program.ts'
 import type { Stage } from './stage.ts'

@@ -17,8 +17,9 @@ import type { World } from './world.ts'
 interface Content {
   name: string
   wanted: number
-  /** Copies of the least-replicated block. `current` covers the current files, and `all` also earlier versions. */
+  /** The number of copies of the least-replicated block of the current files. */
   current: number
+  /** Like `current`, but also covers earlier versions. */
   all: number
   /** Some block is in one zone only, although the cluster has another. */
   isInOneZone?: boolean
@@ -28,11 +29,13 @@ const zonesOf = (peers: readonly Peer[]): number => new Set(peers.map(({ machine
 
 export async function checkVerdicts(world: World, judged: Judged): Promise<void> {
   const { ledger, shape, rights } = world
-  // The verdict of an expelled member is about its role, and its folders have stopped.
+  // Skip runs that expel members. An expelled member's folders have stopped, and its verdict is about its role instead
+  // of copies.
   if (shape.rights?.expels) return
   const contents = await Promise.all(ledger.members().map((peer) => contentsOf(world, peer)))
   const isReplicated = contents.flat().every(({ all, wanted, isInOneZone }) => all >= wanted && !isInOneZone)
-  // The private folder has no copy in a zone whose machines are all lean.
+  // Lean machines hold no copy of the private folder. If leaving them out reduces the cluster from several zones to
+  // one, do not require a safe verdict.
   const able = ledger.members().filter(({ name }) => !rights || !isLean(rights.machines.get(name).role))
   const lacksZone = zonesOf([...able, ...world.storage.keys()]) < Math.min(2, zonesOf(ledger.members()))
   const check = async (peer: Peer, at: number): Promise<void> => {
@@ -114,7 +117,8 @@ async function contentsOf(world: World, peer: Peer): Promise<Content[]> {
     name,
     wanted,
     current: copiesOf([root]),
-    // A copy left by an unfinished offload is never audited, so status does not count it.
+    // Cap the count at the number of members that have not offloaded this pin. A copy left by an unfinished offload is
+    // never audited, so `status` does not count it.
     all: Math.min(copiesOf([root]), ledger.members().filter((one) => !offloaders.has(one.name)).length),
     isInOneZone: isInOneZone(root, wanted),
   }))

@@ -25,12 +25,12 @@ export async function checkWaitEnds({ shape, faults }: World, peer: Peer, judged
       (error: UnsettledError) => error,
     )
   const kinds = failure?.reasons?.map(({ kind }) => kind)
-  // On a partial machine, the user may have written a file before the selection excluded it.
+  // Accept unshareable files on a partial machine: the user may have written one before the selection excluded it.
   const isPartial = programOf(peer)
     .online.folders!.all()
     .some(({ options }) => options.only)
-  // A machine that lost its home directory reopens the folder over its existing files. Those that the folder has
-  // replaced or deleted meanwhile are held for the user to decide.
+  // Accept held files on a machine that lost its home directory. It reopens the folder over its existing files, and any
+  // that the folder has replaced or deleted meanwhile are held for the user to decide.
   const holds = programOf(peer)
     .online.folders!.all()
     .flatMap(({ disk }) => disk.status().held?.reasons ?? [])
@@ -60,7 +60,7 @@ export async function checkWait(world: World, judged: Judged): Promise<void> {
 }
 
 async function checkReturn({ pool, users }: World, peer: Peer, judged: Judged): Promise<void> {
-  // `wait` may fail legitimately, because of lost content or full members.
+  // Ignore a failure of `wait`, which is legitimate if content is lost or members are full.
   const waiting = programOf(peer)
     .peer.wait({ timeoutMs })
     .catch(() => undefined)

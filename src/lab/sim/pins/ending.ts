@@ -72,7 +72,8 @@ function checkRequests(
   judged: Judged,
 ): void {
   const wanted = pin ? copiesOf(pin) : 0
-  // One durable copy of the record suffices for an acknowledgement, and it may have been on a disk that was lost.
+  // Find the requests that must still be in force. Leave out requests from machines that lost their disk: one durable
+  // copy of the record suffices for an acknowledgement, and it may have been on that disk.
   const standing = requests.filter(
     ({ peer, isDone, expires, startMs }) =>
       isDone && !expires && !faults.wiped.has(peer.name) && removals.every(({ endMs }) => endMs < startMs),

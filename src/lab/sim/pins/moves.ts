@@ -10,8 +10,9 @@ export interface Moved {
 export interface PastHolder {
   hasAdded: boolean
   isNewcomer: boolean
-  /** How often the member lost its copy or left. `absences`: how often it was offline beyond `repair.grace`. */
+  /** How often the member lost its copy or left. */
   losses: number
+  /** How often the member was offline for longer than `repair.grace`. */
   absences: number
 }
 

@@ -41,8 +41,9 @@ export class PinsWatch {
   readonly #listed = new Map<string, Set<string>>()
   /** Lists a member once for each absence longer than the grace period. */
   readonly #absences: Peer[] = []
-  /** The blocks on the disks after the previous step, as `member block`, and the total bytes replicated so far. */
+  /** The blocks on the disks after the previous step, as `MEMBER CID`. */
   #stored = new Set<string>()
+  /** The total bytes replicated so far. */
   #arrivedBytes = 0
   #founders: Peer[] | undefined
 
@@ -105,7 +106,7 @@ export class PinsWatch {
         copies: Math.max(0, ...requests.map(({ copies }) => copies)),
       })
     }
-    // Pins share blocks, and each has to arrive only once.
+    // Cap the total at the bytes that arrived, because a block that several pins share has to arrive only once.
     needed = Math.min(needed, this.#arrivedBytes)
     return { bytes: this.#sessions.reduce((sum, session) => sum + session.report().bytes, 0), needed }
   }

@@ -43,7 +43,10 @@ export class Claims {
   /** The states of the folder that had proven copies, by CID. */
   readonly states = new Map<string, CID>()
   readonly #deps: ClaimsDeps
-  /** Guarantees by the pin, write or state that needs the blocks (`owner` in this file), then by block. */
+  /**
+   * The guarantees by owner, then by block key. In this file, an owner is the pin, write or state that needs the
+   * blocks.
+   */
   readonly #promises = new Map<string, Map<string, Promised>>()
 
   constructor(deps: ClaimsDeps) {
@@ -123,7 +126,8 @@ export class Claims {
       return status
     this.states.set(first.toString(), first)
     this.#promise(first.toString(), [first], claim)
-    // If a file lacks the claimed copies, the answer was about a later state without that file. It gets no guarantee.
+    // Record guarantees only for files of the first state that have the claimed copies. If a file lacks them, the
+    // status described a later state without that file.
     const files = candidates[0]!.files.filter(({ cid }) => this.#counted(cid, claim).size >= copies)
     for (const file of files) this.#promise(ownerOf(file), dags.blocksOf(file.cid), claim)
     return status
@@ -135,8 +139,8 @@ export class Claims {
     const [blocks, files] = [dags.blocksOf(root), await dags.filesOf(dags.stateAt(root)?.top).catch(() => [])]
     const short = files.filter(({ cid }) => this.#counted(cid, claim).size < claim.copies)
     if (short.length > lostVersions || short.some(({ isCurrent }) => isCurrent)) return { blocks, files }
-    // The version reported as lost may be one whose missing copies `#counted` still includes. So if any is reported,
-    // only current files are guaranteed.
+    // If the status reports any lost version, guarantee only current files. The lost version cannot be identified for
+    // certain, since `#counted` may still include its missing copies.
     return {
       blocks: blocks.filter((cid) => !short.some((file) => file.cid.equals(cid))),
       files: files.filter(({ isCurrent }) => isCurrent || lostVersions === 0),
@@ -147,7 +151,10 @@ export class Claims {
     return new Map(cids.map((cid) => [keyOfBlock(cid), this.#deps.ledger.holdersOf(cid)]))
   }
 
-  /** Members that had the block at the start or end of the call, or whose loss need not have been detected yet. */
+  /**
+   * The members that a claim may count as holders of the block: they had it at the start or end of the status call, or
+   * lost it but need not have detected that yet.
+   */
   #counted(cid: CID, { before }: Claim): Set<Peer> {
     const { ledger } = this.#deps
     return new Set([...ledger.holdersOf(cid), ...(before.get(keyOfBlock(cid)) ?? []), ...ledger.excusedFor(cid)])
@@ -169,7 +176,8 @@ export class Claims {
     const promises = this.#promises.get(owner) ?? new Map<string, Promised>()
     this.#promises.set(owner, promises)
     for (const cid of cids) {
-      // The claim may include copies whose loss has not been detected yet.
+      // Add the guaranteed copies to the losses so far. Leave out losses that may still be undetected, since the claim
+      // may have counted those copies.
       const losses = ledger.count(cid) - ledger.excusedFor(cid).length + Math.min(copies, wanted)
       if (losses > (promises.get(keyOfBlock(cid))?.losses ?? 0)) promises.set(keyOfBlock(cid), { losses, claim })
     }

@@ -33,8 +33,9 @@ export class PoolEnding {
   readonly #judged: Judged
   readonly #deps: Stage & Pick<PoolWorkload, 'machines' | 'dags' | 'claims'> & { workload: PoolWorkload }
   readonly #members: Peer[]
-  /** By block key: `#ofFolder` has the blocks that the folder needs, and `#wanted` also those that pins need. */
+  /** The keys of the blocks that the folder needs. */
   readonly #ofFolder = new Set<string>()
+  /** By block key, the blocks that the folder or a pin needs. */
   readonly #wanted = new Map<string, CID>()
 
   constructor(workload: PoolWorkload, judged: Judged) {
@@ -108,7 +109,8 @@ export class PoolEnding {
   #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
     const { state, copies, why = '', lost } = status
     if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
-    // A lean machine can still serve content from its user's file when no store has room for that content.
+    // Do not expect content to be reported as lost while a lean machine can serve it from its user's file. That happens
+    // when no store has room for it.
     const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
     const { current = [], past = [] } = Object.groupBy(
       gone.filter((file) => !isServed(file)),
@@ -228,12 +230,12 @@ export class PoolEnding {
     const { workload, ledger, dags, machines } = this.#deps
     const all = [...workload.texts.map(({ block }) => block), ...workload.pinned.flatMap(({ blocks }) => blocks)]
     const blocks = [...new Map(all.map((block) => [keyOfBlock(block.cid), block]))]
-    // A store that has permanently lost an inner node cannot tell which blocks it linked to, so it keeps all blocks
-    // that it had at that time.
+    // Find the machines to exempt from the checks below (`blind`). A store that has permanently lost an inner node
+    // cannot tell which blocks it linked to, so it keeps all blocks that it had at that time.
     const manifests = this.#members.flatMap((peer) => {
       const { pins } = programOf(peer).store
-      // Holders keep the manifests, and so does the machine that created them, until the holders have proven their
-      // copies.
+      // Look under both kinds of root. Holders keep a group's manifest. The group's creator also keeps it, under
+      // `manifest/`, until the holders have proven their copies.
       const names = ['', 'manifest/'].flatMap((kind) => pins.names(kind + groupPrefix + pinSetPrefix))
       return names.flatMap((name) => dags.blocksOf(pins.kept(name)!))
     })
@@ -249,7 +251,8 @@ export class PoolEnding {
     }
     for (const { name, capacity, disk, run } of this.#members.filter((peer) => !blind.has(peer))) {
       const { added, role } = machines.get(name)
-      // A machine keeps the files of its directory, also those it had before it became lean, until others have them.
+      // Do not count the folder's blocks against the capacity of a machine that keeps them for itself. Even a lean
+      // machine keeps its directory's files, including any from before it became lean, until others have them.
       const hasFiles = role !== 'holder' && run!.program!.folderOf(poolFolder)?.state.roots.keeps !== 'nothing'
       const isOwn = (key: string): boolean => added.has(key) || (hasFiles && this.#ofFolder.has(key))
       const held = blocks.filter(([key, { cid }]) => !isOwn(key) && disk.blocks.holds(cid))

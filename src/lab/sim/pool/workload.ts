@@ -54,13 +54,15 @@ export class PoolWorkload implements Workload {
   readonly texts: Text[] = []
   /** Targets of `folders.move`, as `machine path`. The machine may never have had their content. */
   readonly movedBlindly = new Set<string>()
-  /** The pins that still exist. `readable`: the roots of the complete files and pins. ending.ts sets both. */
+  /** The pins that still exist. Set by ending.ts. */
   kept: { dag: Pinned; wanted: number }[] = []
+  /** The roots of the current files and pins that still have all their blocks. Set by ending.ts. */
   readable: CID[] = []
   readonly #keepMs: number
   readonly #content: ContentMaker
-  /** The texts written to each path since it was purged, and the texts that the last purge may have removed. */
+  /** By path, the texts written since the path was last purged, and the text that was current at that purge. */
   readonly #written = new Map<string, Text[]>()
+  /** The texts that the last purge may have removed. */
   #purged: Text[] = []
 
   constructor(stage: Stage, { roles, keepMs }: NonNullable<Shape['pool']>) {
@@ -168,7 +170,7 @@ export class PoolWorkload implements Workload {
   #newText(): Text {
     const { random } = this.stage
     const name = `t${this.texts.length + 1}`
-    // Include large blocks: a store keeps those in files, and can repair only those from the user's file.
+    // Include large blocks, because a store keeps them in files, and only they can be repaired from the user's file.
     const sizeBytes = random.unit() < 0.3 ? leafMostBytes * (1 - random.unit() / 6) : 200 * 50 ** random.unit()
     const text = `${name} `.padEnd(Math.round(sizeBytes), '.')
     const made = { name, text, block: Block.of(codecs.raw, Buffer.from(text)) }

@@ -64,8 +64,9 @@ export class RecordHistory extends RunHistory<Operation> {
   }
 
   /**
-   * Records the outcome. Only the first one counts, since a client that gave up ignores a late response. That response
-   * still updates `saw` for a write without a context, which a sleeping peer may have applied much later.
+   * Records an operation's outcome. Only the first outcome counts, since a client that gave up ignores a late response.
+   * For a write without a context, a late response still updates `saw`, because a sleeping peer may have applied the
+   * write much later and replaced more values.
    */
   end(operation: Operation, ended: Ended): void {
     if (operation.isGuess) operation.saw = this.#replaceable(operation, ended.left ?? [])
@@ -77,7 +78,10 @@ export class RecordHistory extends RunHistory<Operation> {
     operation.error = ended.error
   }
 
-  /** The writes that this one may have replaced: all begun so far on its key, except the remaining siblings. */
+  /**
+   * The writes that this one may have replaced: all other writes to its key that have begun so far, except the siblings
+   * in `left`.
+   */
   #replaceable({ key, write }: Operation, left: readonly WriteName[]): WriteName[] {
     return this.operations
       .filter(isWrite)

@@ -42,7 +42,10 @@ export function rulesWithBug(bug: RecordBug | undefined): ReplaceRules | undefin
   }
 }
 
-/** Members send one proof for each secret that is still valid. With `two-proofs`, more than two are rejected. */
+/**
+ * With the bug `two-proofs`, returns an admission that rejects a member that sends more than two proofs. Members send
+ * one proof for each secret that is still valid.
+ */
 export function admissionWithBug(bug: RecordBug | undefined, real: Admission): Admission {
   if (bug !== 'two-proofs') return real
   return {

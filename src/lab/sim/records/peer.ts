@@ -19,8 +19,9 @@ export interface PeerOptions {
   bug?: RecordBug | undefined
 }
 
-/** The most inviters that a peer dials. `meetEveryMs` is the pause between its attempts. */
+/** The maximum number of inviters that a peer dials. */
 const invitersMax = 3
+/** The pause between attempts to dial the inviters. */
 const meetEveryMs = 2_000
 /** How often a leaving peer checks whether it has handed off all its records. */
 const drainPollMs = 500

@@ -41,8 +41,9 @@ export interface Program extends Leaving {
   isRefusal(error: unknown): boolean
   /** Rotates the cluster secret, in runs that enable rotation. */
   rotate?(): Promise<void>
-  /** `move` and `setCopies` change settings until the next start. */
+  /** Changes the peer's zone and capacity until its next start. */
   move?(to: { zone: string; capacity: number }): Promise<void>
+  /** Changes the `copies` setting until the next start. */
   setCopies?(copies: number): void
   setPolicy?(prefix: string, isStrict: boolean): Promise<unknown>
   /** Recovers from the loss of a majority. Returns false if no recovery was needed. */

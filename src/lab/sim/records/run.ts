@@ -174,7 +174,7 @@ class RecordsModel extends Model<Program, Operation> {
 
   #rotate({ name, run }: SimulatedPeer<Program>): void {
     this.#history.event(`${name} replaces the secret`)
-    // Members that are unreachable now receive the new secret later.
+    // Ignore a failure: members that are unreachable now receive the new secret later.
     run?.program?.rotate?.().catch(() => {})
   }
 
