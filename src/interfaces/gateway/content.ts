@@ -183,7 +183,10 @@ async function fileReply(reader: RequestContext, found: Resolved, file: Resolved
   })
 }
 
-/** Detects the media type from the name, or else from the first bytes if they are local or will be sent anyway. */
+/**
+ * Detects the media type from the name, or else from the file's first bytes. A range request that starts later in the
+ * file does not fetch those bytes: unless they are stored here, the type is `application/octet-stream`.
+ */
 async function typeOf(
   reader: RequestContext,
   { cid, sizeBytes = 0 }: Resolved,
@@ -216,7 +219,7 @@ async function folderReply(reader: RequestContext, found: Resolved): Promise<Rep
   if (!asked.path.endsWith('/')) {
     const search = asked.query.size > 0 ? `?${asked.query}` : ''
     const path = asked.path.slice(asked.origin?.path.length ?? 0)
-    // Two slashes at the beginning would name another host.
+    // Collapse leading slashes, because a browser would read `//x` in the redirect as the host `x`.
     return { status: 301, headers: { location: `${path.replace(/^\/+/, '/')}/${search}` } }
   }
   const index = await indexOf(reader, found)

@@ -20,12 +20,12 @@ export function dataFormat({ cid }: Resolved): Format | undefined {
   return formats.get(cid.code)
 }
 
-/** Throws Refused. */
+/** Throws Refused if the requested format is neither the block's own nor its plain form (JSON for DAG-JSON). */
 export function dataReply(reader: RequestContext, found: Resolved, own: Format): Reply {
   const { asked } = reader
   const { cid } = found
   const plain = own.replace('dag-', '') as Format
-  // JSON is readable as it is.
+  // Plain JSON needs no HTML page, because a browser can display it directly.
   if (asked.forPeople && own !== 'json')
     return htmlReply(reader, found, `"DagIndex-1_CID-${cid}"`, () => dataPage(found, own, asked.origin))
   const format = asked.format ?? own

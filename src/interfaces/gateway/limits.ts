@@ -30,7 +30,7 @@ export const gatewayLimits = {
   linkGuessesAtATime: 2,
   /** Entries in the cache of password attempt counters, and in the cache of verified passwords. */
   linkGuessersMax: 10_000,
-  /** Body of a link's password form. */
+  /** The largest request body accepted from a link's password form. */
   linkFormBytesMax: 8 * KiB,
   /** Bytes of a text file that a link's page shows as a preview. */
   linkTextBytes: 256 * KiB,
@@ -47,7 +47,8 @@ export const gatewayLimits = {
 
 export const gatewayTimes = {
   /**
-   * After this long without receiving a block, the gateway reports the content as unavailable, before clients give up.
+   * After this long without receiving a block, the gateway reports the content as unavailable. It is short enough that
+   * clients get this answer before their own timeout.
    */
   patienceMs: 20_000,
   /** A request fails with a timeout unless the first byte of its response is ready within this time. */

@@ -31,7 +31,10 @@ export interface Address {
   url: string
 }
 
-/** The subdomain URL to redirect to, or undefined to serve the request here. Throws Refused for too long a label. */
+/**
+ * The subdomain URL to redirect to, or undefined to serve the request here. Throws Refused if the CID or name is too
+ * long for a DNS label.
+ */
 export function subdomainRedirectOf(asked: ContentRequest, { protocol, host, url }: Address): string | undefined {
   const { kind, names, format, origin } = asked
   if (kind === 'name') return undefined

@@ -8,7 +8,7 @@ export type Format = keyof typeof mediaTypes
 
 /** A host name that serves a single root: a subdomain such as `CID.ipfs.localhost`, or a DNSLink site. */
 export interface Origin {
-  /** `/ipfs/CID` */
+  /** The content path that the host name stands for: `/ipfs/CID` or `/ipns/NAME`. */
   path: string
   /** The host of the path gateway, such as `localhost:8101`; undefined for a DNSLink site. */
   site: string | undefined
@@ -27,7 +27,10 @@ export interface ContentRequest {
   origin: Origin | undefined
   /** Undefined for the default response: the file itself, or an HTML page. */
   format: Format | undefined
-  /** Whether another format is acceptable too. Many clients send `Accept: application/json` with every request. */
+  /**
+   * Whether the reply may use a format other than `format`. True if JSON or CBOR was named only in the Accept header,
+   * because many clients send `Accept: application/json` with every request.
+   */
   isLenient: boolean
   /** Parameters of the media type that was asked for. */
   parameters: Map<string, string>

@@ -118,7 +118,10 @@ async function listenOn(server: Server, where: Parameters<typeof listen>[1]): Pr
   return { address: `http://${where.host}:${port}`, [Symbol.asyncDispose]: close }
 }
 
-/** A response class that adds `common` in `writeHead`. Calling `setHeader` beforehand is much slower in Node.js. */
+/**
+ * A response class whose `writeHead` adds the `common` headers. In Node.js this is much faster than calling `setHeader`
+ * on each response.
+ */
 function responseClassWith(common: Record<string, string>): typeof ServerResponse {
   return class<Request extends IncomingMessage> extends ServerResponse<Request> {
     override writeHead(status: number, headers?: unknown): this {
@@ -140,8 +143,8 @@ function listening(server: Server): Parameters<typeof listen>[0] {
 }
 
 /**
- * Drops a connection whose request body is late. Returns a function that lifts the time limit until the answer has been
- * sent.
+ * Closes the connection unless the whole request body arrives within `routingIdleMs`. Returns a function that suspends
+ * this limit for an upload. The timer then restarts once the response has been sent.
  */
 function limitBody(clock: Clock, request: IncomingMessage, response: ServerResponse): () => void {
   const { headers, socket } = request
@@ -167,7 +170,10 @@ function limitBody(clock: Clock, request: IncomingMessage, response: ServerRespo
   }
 }
 
-/** Counts a request against the limits and returns its release function, or answers it here and returns undefined. */
+/**
+ * Takes a concurrency slot for a request and returns the function that frees it. Returns undefined if it has already
+ * answered the request: for OPTIONS, for a method that is not allowed, or when no slot is free.
+ */
 function admit(
   underWay: ConcurrencyLimiter,
   request: IncomingMessage,

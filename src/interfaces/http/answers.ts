@@ -165,7 +165,8 @@ async function sendLines({ reply, signal, run }: OperationCall): Promise<void> {
   const give = async (result: unknown) => {
     if (!write({ result }) && !signal.aborted) await drained(raw, signal)
   }
-  // Throttle progress: a fetch reports every block, more often than a user can see. Drop it while the client is slow.
+  // Throttle progress, because a fetch reports every block. Skip a report if the last one was recent and in the same
+  // phase, or if the response's write buffer is full.
   let shown: { phase: string; atMs: number } | undefined
   const onProgress = (progress: Progress) => {
     const atMs = systemClock.monotonicMs()

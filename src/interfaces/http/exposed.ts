@@ -15,11 +15,14 @@ import { clientOf } from './request-rate.ts'
 const exposedLimits = {
   connectionsMax: 1_024,
   headersMs: 30_000,
-  /** A connection on which nothing moves for this long is closed. A large write may take long after its last byte. */
+  /**
+   * A connection without traffic for this long is closed. The time is generous because the response to a large upload
+   * may come long after its last byte.
+   */
   idleMs: 600_000,
   /** Longer than the 60 s after which most clients and proxies close an idle connection themselves. */
   keepAliveMs: 75_000,
-  /** Failed logins of one client before it has to wait, and how long each one counts. */
+  /** How many failed logins a client may accumulate before it has to wait. One is forgiven every `failureMs`. */
   failuresMax: 20,
   failureMs: 3_000,
   clientsMax: 10_000,
@@ -104,7 +107,7 @@ function renewal(server: SecureServer, first: Certificate, { what, settings }: E
  */
 export class FailedLogins {
   readonly #clock: Clock
-  /** By client, the monotonic time at which none of its failures counts any more. */
+  /** For each client, the monotonic time by which all its failed logins will have been forgiven. */
   readonly #clearAtMs = new Lru<string, number>(exposedLimits.clientsMax)
   readonly #admitted = new Lru<string, true>(exposedLimits.clientsMax)
 

@@ -58,7 +58,10 @@ export function serveFiles(
   })
 }
 
-/** A slash in a folder's name is percent-encoded. The router has refused invalid encodings. */
+/**
+ * Parses `/file/FOLDER/PATH?QUERY`, where a slash within FOLDER is percent-encoded. Decoding cannot fail, because the
+ * router has already refused invalid encodings.
+ */
 function parseAddress(url: string): Pick<Asked, 'folder' | 'path' | 'query'> {
   const [, pathname = '', search] = /^([^?#]*)\??([^#]*)/.exec(url)!
   const [folder = '', ...names] = pathname.split('/').slice(2).map(decodeURIComponent)
@@ -111,7 +114,7 @@ function cacheControlOf(version: string | undefined, isPrivate = false): string 
   return version ? 'private, max-age=31536000, immutable' : 'private, no-cache'
 }
 
-/** A ZIP of a directory's current state. Directories have no versions. */
+/** A ZIP of a directory's current state. `?cid=` is ignored, because only files have versions. */
 async function archiveAnswer({ folders, folder, path, query, signal }: Asked): Promise<Answer> {
   if (query.get('format') !== 'zip') throw new NodeError('REQUEST_INVALID', 'the only format is zip')
   const { name } = await folders.stat(folder, path, { signal })
@@ -124,13 +127,19 @@ async function archiveAnswer({ folders, folder, path, query, signal }: Asked): P
   return { status: 200, headers, body: () => folders.zip(folder, path, { only, signal }) }
 }
 
-/** The media type to serve. Scripts and styles become plain text, since the page trusts those of its own origin. */
+/**
+ * The media type to serve. Scripts, style sheets and WebAssembly are served as plain text, because the page's
+ * Content-Security-Policy trusts everything from its own origin, which users' files share.
+ */
 function typeOf(name: string): string {
   const type = typeByName(name) ?? refineType('application/octet-stream', name)
   return /script|css|wasm/.test(type) ? 'text/plain; charset=utf-8' : type
 }
 
-/** PDFs and media are not sandboxed, which would break browsers' viewers. `nosniff` keeps them from running as HTML. */
+/**
+ * The Content-Type and Content-Security-Policy of a file. PDFs and media other than SVG are not sandboxed, because a
+ * sandbox breaks browsers' viewers. `nosniff` keeps those files from running as HTML.
+ */
 function typeHeaders(type: string): OutgoingHttpHeaders {
   const hasViewer = /^(image|video|audio)\/|^application\/pdf$/.test(type) && !isActive(type)
   const allowed = hasViewer
@@ -145,7 +154,10 @@ const always = {
   'cross-origin-resource-policy': 'same-origin',
 }
 
-/** The headers wait for the first bytes, so that unavailable content is an error status. A later failure breaks the connection. */
+/**
+ * Reads the first chunk before sending the headers, so that unavailable content gets an error status. A later failure
+ * closes the connection.
+ */
 async function send(reply: FastifyReply, { status, headers, body }: Answer, signal: AbortSignal): Promise<void> {
   const pieces = reply.request.method === 'HEAD' ? undefined : body?.()[Symbol.asyncIterator]()
   let next = await pieces?.next()

@@ -28,7 +28,10 @@ export class ForeignProtocols {
     this.#token = token
   }
 
-  /** `refusal` is why the Host or Origin is not accepted. The URL may hold a secret: it must not reach a log or an answer. */
+  /**
+   * Authenticates and answers a request. If its Host or Origin was not accepted, `refusal` gives the reason, and the
+   * request fails with ACCESS_DENIED. `url` may contain a secret, so never put it in a log or a response.
+   */
   async serve(request: IncomingMessage, response: ServerResponse, url: string, refusal?: string): Promise<void> {
     const gone = new AbortController()
     response.on('close', () => gone.abort(new NodeError('CLIENT_GONE', 'the caller went away')))

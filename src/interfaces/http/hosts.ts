@@ -6,7 +6,10 @@ import type { WebConfig } from '../../peer/home/config-web.ts'
 
 export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
 
-/** `local` is a loopback name, also through a forwarded port. `links` is a host that serves only links. */
+/**
+ * How a request arrived. `local`: at a loopback name, directly or through a forwarded port. `proxy`: at a host in
+ * `page.origins`. `links`: at a host that serves only links.
+ */
 export type Entrance = { kind: 'local' | 'proxy' | 'links'; refusal?: never } | { kind: 'refused'; refusal: string }
 
 const loopbackHost = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
@@ -19,7 +22,8 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
   const host = headers.host?.toLowerCase() ?? ''
   const { 'page.origins': origins, 'links.url': linksUrl } = settings
   const isLoopback = loopbackHost.test(host)
-  // A proxy passes on whatever Host its visitor sends, including a loopback name.
+  // If a proxy is configured, a request with forwarding headers is never local: a remote visitor could send a loopback
+  // name as Host, and the proxy would pass it on.
   const isForwarded = origins.length > 0 && forwarding.some((name) => headers[name] !== undefined)
   if (isLoopback && !isForwarded && (origin === undefined || origin === `http://${host}`)) return { kind: 'local' }
   const named = origins.filter((one) => hasHost(one, host))

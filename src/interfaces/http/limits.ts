@@ -7,7 +7,8 @@ export const httpLimits = {
   /** Concurrent connections to a hub's routing API. A client has one or two, and a connection uses about 20 KB. */
   routingConnectionsMax: 512,
   /**
-   * Connections from one IP address or IPv6 /64. Idle ones last 15 s, and must not lock other clients out meanwhile.
+   * Concurrent connections from one IP address or IPv6 /64. An idle connection stays open for 15 s, so without this
+   * limit one client could occupy them all.
    */
   routingConnectionsPerClient: 64,
   /** Concurrent searches that a hub runs for clients. Each may need a DHT lookup. */

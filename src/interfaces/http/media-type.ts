@@ -5,8 +5,8 @@ import mime from 'mime'
 const text = 'text/plain; charset=utf-8'
 
 /**
- * Extensions that decide the type regardless of the content. Others are ambiguous (`.ts` is video or TypeScript), would turn
- * readable text into a download, or would make more files active content.
+ * Extensions that decide the type regardless of the content. Other extensions are left out because they are ambiguous
+ * (`.ts` is video or TypeScript), would turn readable text into a download, or would let more files run scripts.
  */
 const trusted = new Set(
   `aac apng avif bmp css csv epub gif gz heic htm html jpeg jpg js json log m4a map mjs mkv mov mp3 mp4 oga ogg ogv opus otf
@@ -51,7 +51,10 @@ export function typeByName(name: string): string | undefined {
   return type.startsWith('text/') ? `${type}; charset=utf-8` : type
 }
 
-/** Replaces the type of unrecognised binary content with that of its extension, unless a browser could run or apply it. */
+/**
+ * If sniffing found only `application/octet-stream`, returns the type for the name's extension instead, unless a
+ * browser could run or interpret that type (as a script, style sheet or PDF, for example). Otherwise returns `sniffed`.
+ */
 export function refineType(sniffed: string, name: string): string {
   const type = sniffed === 'application/octet-stream' ? mime.getType(extensionOf(name)) : null
   return type === null || isActive(type) || /^(text|message|multipart)\/|script|json|flash|pdf/.test(type)

@@ -22,7 +22,10 @@ function suffix(length: number, sizeBytes: number): Bytes | 'none' {
   return given > 0 ? { offset: sizeBytes - given, length: given } : 'none'
 }
 
-/** `from:to`, both included; negative ones count from the end, and `*` is the end. Throws REQUEST_INVALID. */
+/**
+ * Parses the inclusive range `from:to`. A negative offset counts from the end of the file, and `*` is its last byte.
+ * Throws REQUEST_INVALID.
+ */
 export function entityBytes(text: string, sizeBytes: number): Bytes {
   const [, from, to] = /^(-?\d{1,15}):(-?\d{1,15}|\*)$/.exec(text) ?? []
   if (from === undefined || to === undefined)

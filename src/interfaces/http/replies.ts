@@ -51,7 +51,10 @@ export function abortOnDisconnect(response: ServerResponse, sentence: string): A
   return gone
 }
 
-/** Drops the rest of a request's body. An abandoned iterator still listens for `readable`, which would keep the stream paused. */
+/**
+ * Discards the rest of a request's body. First removes the `readable` listener that an abandoned iterator leaves
+ * behind, because it would keep the stream paused.
+ */
 export function dropBody(request: IncomingMessage): IncomingMessage {
   return request.removeAllListeners('readable').resume()
 }

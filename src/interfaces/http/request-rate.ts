@@ -46,7 +46,7 @@ export class ConcurrencyLimiter {
   }
 }
 
-/** Drops connections of a client that has too many. */
+/** Closes each new connection from a client that already has too many. Loopback clients and proxies are exempt. */
 export function shareConnections(server: Pick<Server, 'on'>, isProxy?: (ip: string) => boolean): void {
   // The server limits the total itself.
   const open = new ConcurrencyLimiter({

@@ -70,7 +70,8 @@ function admit(app: FastifyInstance, { index, clock }: { index: RoutingIndex; cl
   let searches = 0
   app.addHook('onRequest', async (request, reply) => {
     const { ip, isProxied } = proxies.clientOf(request.raw)
-    // Loopback addresses are exempt from per-client limits. The prefix denies a proxied client that exemption.
+    // Loopback addresses are exempt from per-client limits, but a client behind a proxy must not be. If the proxy
+    // reports a loopback address, prefix it so that it no longer looks like one.
     const client = isProxied && isLoopbackClient(ip) ? `proxied ${ip}` : ip
     const waitMs = rate.waitMs(client)
     const end = open.begin(client)

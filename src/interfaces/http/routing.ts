@@ -71,7 +71,8 @@ interface RecordsRequest {
   filters: Filters
 }
 
-// Sends the records as JSON or NDJSON. The headers wait for the first, because an empty result is cached for less time.
+// Sends the records as JSON or NDJSON. It waits for the first record before it sets the headers, because an empty
+// result gets a shorter cache lifetime.
 async function sendRecords(
   { clock }: RoutingDeps,
   { request, reply, list, filters }: RecordsRequest,

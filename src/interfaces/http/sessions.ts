@@ -31,9 +31,9 @@ export class Sessions {
   }
 
   /**
-   * Starts a session. A browser shares the cookie among all ports of a host, but stores the pass per port. A login
-   * through a second forwarded port therefore reuses the existing session, unless over half of its lifetime has passed.
-   * The caller has checked the Origin.
+   * Returns the cookie and pass for a login, whose Origin the caller must have checked. Reuses the request's session if
+   * over half of its lifetime remains. A browser shares the cookie among all ports of a host but stores the pass per
+   * port, so a new session through a second forwarded port would log out the first.
    */
   begin({ cookie, origin }: Request['headers'] = {}): { cookie: string; pass: string } {
     const nowMs = this.#clock.nowMs()

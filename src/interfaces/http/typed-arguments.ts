@@ -6,7 +6,7 @@ import { durationWarning } from '../../core/input/warnings.ts'
 import { parseSize, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 
-/** Replaces text in the fields declared with `quantity`. Throws REQUEST_INVALID. */
+/** Returns `args` with the text in each `quantity` field converted to a number. Throws REQUEST_INVALID. */
 export function readQuantities(
   schema: Schema,
   args: unknown,

@@ -8,7 +8,7 @@ export interface XmlLimits {
   readonly bytesMax: number
   /** The root has depth 1. */
   readonly depthMax: number
-  /** Attributes count as elements. */
+  /** The most elements and attributes in a document, counted together. */
   readonly elementsMax: number
 }
 
@@ -96,7 +96,8 @@ function elementOf(tag: sax.QualifiedTag): Omit<XmlElement, 'children'> {
   const all = Object.values(tag.attributes)
   for (const { name } of [tag, ...all])
     if (!/^([^:]+:)?[^-.\d:\p{M}\u00B7\u203F\u2040][^:]*$/u.test(name)) throw invalid('a name is malformed')
-  // sax looks prefixes up in a plain object, where it also finds `constructor` and `__proto__`.
+  // sax looks prefixes up in a plain object, so it accepts `constructor` and `__proto__` as declared prefixes. Their
+  // URI is then not a string.
   if ([tag, ...all].some(({ uri }) => typeof uri !== 'string')) throw invalid('a prefix is not bound')
   if (tag.uri === xmlnsNamespace) throw invalid('an element has a reserved namespace')
   if (all.some(({ prefix, local, value }) => prefix === 'xmlns' && local !== '' && value === ''))

@@ -37,8 +37,8 @@ const readers: Record<Kind, (value: unknown, what: string, signal: AbortSignal) 
 }
 
 /**
- * Separates positional arguments from the options, which may follow at once if optional arguments are omitted. Throws
- * REQUEST_INVALID.
+ * Separates the positional arguments from the options object. If the caller omits optional arguments, the options may
+ * take the position of the first omitted one. Throws REQUEST_INVALID.
  */
 export function splitOptions({ positional }: Operation, given: unknown[]): { first: unknown[]; options: Options } {
   const fields = Object.values(positional.fields)
@@ -103,7 +103,8 @@ function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIt
   const entryFrom = (entry: unknown): MemoryEntry => {
     const { path, content } = Object(entry) as { path: unknown; content: unknown }
     if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
-    // A directory needs the trailing slash: without it, missing content is more likely a mistake.
+    // An entry without content is a directory only if its path ends in a slash. Otherwise the content was probably
+    // forgotten, and the entry is rejected.
     if (path.endsWith('/') && content === undefined) return { path: path.slice(0, -1), content }
     return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
   }

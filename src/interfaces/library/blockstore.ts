@@ -167,7 +167,8 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
   let next = iterator.next()
   try {
     for (;;) {
-      // Also wait for the oldest result, because the source may need it before it yields the next item.
+      // Wait for the oldest result as well as the next item, because `items` may not produce another item until the
+      // caller has received that result.
       const finished = running.slice(0, 1).map((oldest) => oldest.then(() => undefined))
       const item = await Promise.race(running.length < writesAtOnce ? [...finished, next] : finished)
       if (item?.done) break

@@ -50,7 +50,7 @@ async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGenerator<Uint8Array> {
-  // A chunk of text may end in the middle of a surrogate pair.
+  // If a chunk of text ends in the middle of a surrogate pair, carry the first half over to the next chunk.
   let half = ''
   for await (const chunk of chunks) {
     const text: string = half + (typeof chunk === 'string' ? chunk : '')
@@ -62,8 +62,8 @@ async function* encoded(chunks: AsyncIterable<unknown>, what: string): AsyncGene
 }
 
 /**
- * Single-use sources that have been read. A second call, such as a retry, would find them empty and store an empty
- * file.
+ * Streams and iterators that have been read already. Passing one again, as in a retry, is an error: it would yield
+ * nothing, and an empty file would be stored.
  */
 const consumed = new WeakSet<object>()
 
@@ -93,13 +93,16 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
     } finally {
       // Not awaited: if the source hangs, its `return` would hang too.
       Promise.try(async () => iterator.return?.()).catch(() => {})
-      // Destroying an HTTP request would also close the socket that its response needs.
+      // Destroy a Node.js stream on abort, unless it has a socket: an HTTP request still needs that for its response.
       if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
     }
   })()
 }
 
-/** An iterator that cancels the stream immediately. The stream's own iterator would first wait for a pending read. */
+/**
+ * An iterator whose `return` cancels the stream immediately. The stream's own iterator would first wait for a pending
+ * read.
+ */
 function readerOf(stream: ReadableStream): { next(): Promise<IteratorResult<unknown>>; return(): Promise<void> } {
   const reader = stream.getReader()
   return { next: () => reader.read(), return: () => reader.cancel().finally(() => reader.releaseLock()) }

@@ -79,7 +79,10 @@ class LibraryCall {
     this.#calls = calls
   }
 
-  /** Reads the arguments now, and returns a function that starts the work, or throws if they were invalid. */
+  /**
+   * Validates and copies the arguments now, and returns a function that starts the work. If they are invalid, the error
+   * is thrown by that function, not by this one.
+   */
   prepare(operation: Operation, method: Method, given: unknown[]): () => unknown {
     const { signal } = this.#controller
     try {

@@ -96,7 +96,8 @@ async function openListeners(deps: ServersDeps, given: Partial<Config>): Promise
   await openProtocols(deps, given, given)
   if (deps.peer.settings.hub && (given.hub || given.routing))
     await openHubIndex(deps).catch((error: unknown) => {
-      // Only one hub on a machine can have the default port. The others can still relay without the routing API.
+      // If no address was given, only warn: another hub on this machine may have the default port, and this one can
+      // still relay without the routing API.
       if (given.routing) throw error
       deps.log.warn(sentenceOf(error))
     })

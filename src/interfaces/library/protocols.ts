@@ -16,7 +16,10 @@ import { wrongArgument } from './errors.ts'
 import type { ProtocolStream } from './types.ts'
 
 const protocolLimits = {
-  /** All IDs must fit into libp2p's identify message of 8 KiB, beside potluck's own and the addresses. */
+  /**
+   * Limited, like `handlersMax`, because libp2p's identify message of 8 KiB must hold all the application's protocol
+   * IDs, potluck's own, and the peer's addresses.
+   */
   idCharactersMax: 100,
   handlersMax: 32,
   /** The maximum number of open streams per protocol and remote peer. */
@@ -101,8 +104,8 @@ export class Protocols {
         throw error
       }
     }
-    // Allow twice the limit: a stream closes here a little later than at the dialer, whose own check gives a clearer
-    // error.
+    // The dialer enforces the limit itself, with a clearer error. Accept twice as many streams here, because streams
+    // that it has already closed stay open on this side a little longer.
     const streamsMax = 2 * protocolLimits.streamsMax
     const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`the handler of ${id} could not be registered: ${sentenceOf(error)}`))

@@ -15,7 +15,7 @@ const providers = operation({
 export function addUndocumented(peer: Undocumented, local: LocalPeer, calls: Calls): void {
   const { keys, links, mounts, overview, routing } = local
   const find = calls.expose(providers, (...given) => Reflect.apply(routing.providers, routing, given), structuredClone)
-  // The peer is online already.
+  // `goOnline` does nothing, because a library peer is online from the start.
   Object.assign(peer, { goOnline: async () => {}, routing: { ...routing, providers: find } })
   Object.assign(peer.keys, { ended: keys.ended.bind(keys), onRevoked: keys.onRevoked.bind(keys) })
   peer.links.wake = () => links.wake()

@@ -3,7 +3,7 @@
 import type { Content, Inode, Place } from './inode.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
 
-/** The state of a `Place` at the start of a batch, since programs keep changing the place and its inode. */
+/** A copy of a `Place`'s state from the start of a batch. Programs may change the original during the commit. */
 export interface BatchEntry extends Pick<Place, 'path' | 'before' | 'changes' | 'inode'> {
   place: Place
   now: (Attributes & Pick<Inode, 'copyOfMs'>) | undefined

@@ -39,7 +39,7 @@ export interface MountCommitterDeps {
 export class MountCommitter {
   readonly #deps: MountCommitterDeps
   readonly #turns = new Turns()
-  /** By content, why storing it failed. Such content is skipped until `flush` clears this map. */
+  /** The error for each `Content` that could not be stored. It is not tried again until `flush` clears this map. */
   #failures = new WeakMap<object, string>()
   #why: string | undefined
   #retryMs = 0
@@ -84,7 +84,10 @@ export class MountCommitter {
     }
   }
 
-  /** Slows down a program that makes changes faster than they are shared. */
+  /**
+   * Waits for a flush if too many paths are unshared, to slow down a program that makes changes faster than they are
+   * shared. Does not wait if the last attempt to share failed.
+   */
   async admit(): Promise<void> {
     if (this.#deps.overlay.changed.size >= mountLimits.changedPathsMax && !this.#why) await this.flush()
   }
@@ -158,7 +161,10 @@ export class MountCommitter {
     return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
   }
 
-  /** Moves local files along with their directories, then stages those that no rule excludes for the next batch. */
+  /**
+   * Moves local files whose directory another machine has moved. Then adds the local files that are no longer ignored
+   * to the next batch.
+   */
   async #release(): Promise<void> {
     const { overlay, rules, moves } = this.#deps
     await moves.follow()
@@ -221,7 +227,7 @@ export class MountCommitter {
     if (real.length > 0) {
       for (const { place, stored } of real) place.sent = stored?.cid
       journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
-      // If this sync fails, a power cut causes at worst an unnecessary conflict copy.
+      // Commit even if this sync fails. At worst, a power cut then loses `sent` and causes a needless conflict copy.
       await journal.sync({ ifDurable: true }).catch(() => {})
       overlay.ownUntilMs = Number.POSITIVE_INFINITY
       const tags = await peer.commit(changesOf(real)).finally(() => {

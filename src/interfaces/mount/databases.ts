@@ -40,8 +40,8 @@ interface DatabasesDeps {
 export class MountDatabases {
   readonly #deps: DatabasesDeps
   /**
-   * The last write time of each file whose size fits a database. A program that has just copied a database into the
-   * mount may copy its write-ahead log next.
+   * When each file that could be a database, judging by its size, was last written. A program that has just copied a
+   * database into the mount may copy its write-ahead log next, which must then be merged into it.
    */
   readonly #written = new Lru<string, number>(mountLimits.pageEntries)
 
@@ -49,7 +49,10 @@ export class MountDatabases {
     this.#deps = deps
   }
 
-  /** Call this when a program opens a path for writing. Opening a journal pins a database that is being written. */
+  /**
+   * Call this when a program opens a path for writing. If the path is an SQLite journal whose database is also open for
+   * writing, the database is pinned.
+   */
   opened(path: string): void {
     const database = this.#databaseAt(path)
     if (database?.inode?.writers) this.#pin(database, true)
@@ -110,7 +113,10 @@ export class MountDatabases {
     return why
   }
 
-  /** Settles one database. Returns true if it has a hot journal, left by a transaction that was interrupted. */
+  /**
+   * Merges one database's write-ahead log into it, removes its journals and unpins it. Does nothing while they are in
+   * use. If an interrupted transaction has left a hot journal, it pins the database instead and returns true.
+   */
   async #settle(path: string, onChanged: (places: Place[]) => void): Promise<boolean> {
     const { overlay } = this.#deps
     using holds = new DisposableStack()
@@ -143,7 +149,7 @@ export class MountDatabases {
     return false
   }
 
-  /** The file that a checkpoint would produce; undefined if the log has no commit. */
+  /** The database's content with the log's committed pages applied; undefined if the log has no commit. */
   async #withLog(database: Content, log: Content): Promise<Content | undefined> {
     const { contents, staging } = this.#deps
     const read = (offset: number, length: number): Promise<Uint8Array> => contents.bytes(log, offset, length)

@@ -64,13 +64,14 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   const { records, isDamaged } = journal.read(damagedCopy)
   if (isDamaged) deps.warn(`the record of some staged changes is damaged; their bytes are kept in ${damagedCopy}`)
   for (const { path, before, sent, now, isPinned, fragment } of records) {
-    // If the last commit reached the folder, base the path on it, so that a later write does not conflict with it.
+    // The earlier process may have ended before its commit was confirmed. If the folder has the content that was sent,
+    // base the path on that version, so that a later write does not conflict with it.
     const entry = sent === undefined ? undefined : await entries.lookup(path)
     const inode = now && Object.assign(newInode(now, now.content), now)
     const place = overlay.add(path, entry && entry.stored?.cid === sent ? entry.tag : before, inode)
     if (inode && fragment) Object.assign(inode, { closed: fragment.whole, failed: cutOff() })
     place.isPinned = isPinned
-    // An SQLite database that is journaled only for its `isPinned` flag, and was not written, is not a change.
+    // Count each record as a change, unless it only says that an unmodified SQLite database is pinned.
     if (!isPinned || !now?.content.stored || now.origin?.path !== path) place.changes++
     overlay.settle(place)
   }

@@ -44,7 +44,10 @@ export async function setFragmentsAside(
   }
 }
 
-/** Removes each fragment that is a prefix of the file about to be shared at its original path, as after a retry. */
+/**
+ * Removes the fragments that a successful retry has made redundant: a complete file is about to be shared at the
+ * fragment's original path, and begins with all of the fragment's bytes.
+ */
 export async function dropRepeated(
   { overlay, contents }: FragmentsDeps,
   fragments: Iterable<string>,

@@ -53,7 +53,8 @@ export function fuseOperations(fs: FileSystem, marks: TimeMarks): Fuse.OPERATION
   return {
     ...pathOperations(fs, shortNames),
     ...handleOperations(fs),
-    // Asynchronous reads share a short kernel queue, where reads that wait for a sleeping machine would block the rest.
+    // Turn asynchronous reads off. They share a short kernel queue, so a few reads that wait for a sleeping machine
+    // would block all others.
     initWithConfig: (_, done) => done(0, { asyncRead: false }),
     createWithFlags: (path, mode, flags, done) =>
       answer(done, async () => names.create(await inner(path), mode & 0o7777, flagsOf(flags))),

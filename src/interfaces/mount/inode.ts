@@ -18,11 +18,9 @@ export interface Inode extends Attributes, Pick<Entry, 'isFrozen' | 'isImplied' 
   ctimeMs: number
   /** The content that programs read. If it is the same object as `saved` or `closed`, it is copied before a change. */
   content: Content
-  /**
-   * `saved` is the content at the last flush, which the journal records. `closed` is the content when the last writer
-   * closed the file, which is committed to the folder. A new file has neither.
-   */
+  /** The content at the last flush, which the journal records. Undefined at first for a new file. */
   saved: Content | undefined
+  /** The content when the last writer closed the file, which is what gets committed. Undefined for a new file. */
   closed: Content | undefined
   /** The staged file that receives writes. It becomes immutable when the last writer closes. */
   file?: StagedFile | undefined
@@ -53,7 +51,10 @@ export interface Place {
   changes: number
   /** The CID of the content in an unconfirmed commit. After a crash, it shows whether the commit succeeded. */
   sent?: string | undefined
-  /** Set for a database with journals. It keeps its version and is not shared until they are merged or removed. */
+  /**
+   * Set for an SQLite database with journals. Until they are merged or removed, the mount neither shares the database
+   * nor shows newer versions of it.
+   */
   isPinned?: boolean | undefined
   /** The number of requests that are using this place. */
   holds: number
@@ -81,8 +82,9 @@ export function inodeOf(path: string, entry: Entry): Inode {
 export const isBeingWritten = (inode: Inode | undefined): boolean => inode?.content !== inode?.closed
 
 /**
- * True if stopping the writer now would replace a complete file with a partial one. Three cases are safe: a program
- * that syncs keeps its own file consistent, a flush usually ends a save, and an append destroys nothing.
+ * True if sharing the current content could replace a complete file with a half-written one. False for a new or deleted
+ * file, for a pinned database, and in three cases that count as safe: the program has called `fsync` (so it keeps its
+ * file consistent), a flush appears to have ended the save, or the program has only appended.
  */
 export function isUnfinished(inode: Inode): boolean {
   const { content, saved, closed, place } = inode

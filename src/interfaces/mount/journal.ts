@@ -58,7 +58,10 @@ export class MountJournal {
     if (this.#fd === undefined || this.#grownBytes > mountLimits.journalGrowthBytes) await this.compact()
   }
 
-  /** Makes the records and their staged bytes durable. With `ifDurable`, only if an earlier state has been synced. */
+  /**
+   * Makes the records and their staged bytes durable. With `ifDurable`, does nothing unless the journal file may
+   * already contain synced records.
+   */
   sync({ ifDurable = false } = {}): Promise<void> {
     return this.#turns.run(async () => {
       const lines = this.#lines

@@ -60,7 +60,10 @@ export class Layers {
   }
 }
 
-/** Chooses the visible entry. A local entry has no tag, so changing it never affects the shared entry that it hides. */
+/**
+ * Chooses the visible entry: the local one, unless the shared one is read-only or both are directories. A local entry
+ * has no tag, so changing it never affects the shared entry that it hides.
+ */
 function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | undefined {
   return !local || shared?.isFrozen || (local.type === 'folder' && shared?.type === 'folder') ? shared : local
 }
@@ -72,7 +75,7 @@ function upperOf(local: Entry | undefined, shared: Entry | undefined): Entry | u
  */
 function isForeignJournal(own: Entry, database: Entry | undefined): boolean {
   if (own.type !== 'file' || database?.type !== 'file') return false
-  // Headers, frames and pages are all multiples of eight bytes.
+  // A journal's size is a multiple of eight bytes, because its headers, frames and pages all are.
   if (own.stored!.sizeBytes % 8 !== 0 || database.stored!.sizeBytes === 0 || !hasDatabaseSize(database.stored!))
     return false
   return own.writer !== database.writer || own.changedMs < database.changedMs

@@ -8,7 +8,10 @@ export const mountLimits = {
   delayMaxMs: 2_000,
   /** The pause after a failed attempt to share doubles up to this. */
   retryMaxMs: 30_000,
-  /** With this many unshared paths, at about 1 KB of memory each, creating, renaming and deleting wait for a commit. */
+  /**
+   * Once this many paths are unshared, operations that create, rename or delete must wait for a commit. Each such path
+   * uses about 1 KB of memory.
+   */
   changedPathsMax: 5_000,
   /** The most paths that a directory rename may move. A larger one fails with EXDEV, which makes `mv` copy instead. */
   movedPathsMax: 200_000,
@@ -24,7 +27,10 @@ export const mountLimits = {
   workers: 64,
   /** Entries of listings that are cached, at about 500 bytes each. */
   entriesCached: 8_000,
-  /** Paths whose reported size and local times are kept: more than the kernel can look up in `kernelCacheSeconds`. */
+  /**
+   * For how many paths the mount remembers the size that it gave the kernel, and the times that the folder does not
+   * store. This is more paths than the kernel can look up in `kernelCacheSeconds`.
+   */
   pathsRemembered: 30_000,
   /** Directory entries in one message from the peer. A lookup in a smaller directory returns its whole listing. */
   pageEntries: 1_024,
@@ -38,16 +44,18 @@ export const mountLimits = {
   uncheckedBytesMax: 8 * MiB,
   /** Without this much room no file is created or emptied, since its first write would fail. */
   firstWriteBytes: 128 * 1024,
-  /**
-   * How long a write to a full disk waits without progress. `roomCopyingMs` applies while other machines fetch copies.
-   */
+  /** How long a write to a full disk waits without progress before it fails. */
   roomMs: 5_000,
+  /** Replaces `roomMs` while other machines are fetching copies of content written here. */
   roomCopyingMs: 30_000,
-  /** Sending this much within `roomCopyingMs` counts as progress in copying. The peer's other traffic is less. */
+  /**
+   * A write to a full disk keeps waiting if the peer sends this much within `roomCopyingMs`. Background traffic stays
+   * below this amount, so it shows that other machines are fetching copies.
+   */
   movingBytes: MiB / 2,
   /**
-   * An SQLite log that is copied into the mount belongs to its database if the database was written at most this long
-   * before.
+   * An SQLite log that is copied into the mount is merged into the database beside it if that database was written
+   * within this time.
    */
   databaseCopyMs: 600_000,
   /** Local files that are written and synced at a time. */

@@ -61,8 +61,9 @@ export class LocalFiles {
   }
 
   /**
-   * Renames to a vacant path, and removes the directories that this empties. It is synchronous, so that no program opens either path
-   * meanwhile. False if the new path cannot be made. Durable after `sync`.
+   * Renames a local entry to `to`, which must not exist, and removes the directories that become empty. It is
+   * synchronous, so that no program opens either path meanwhile. Returns false if `to` cannot be created. Durable after
+   * `sync`.
    */
   move(from: string, to: string): boolean {
     const parents = [...withAncestors([parentOf(to)])]

@@ -21,7 +21,10 @@ export class LocalMoves {
   /** Paths that are in use, and will be moved once they are closed. */
   readonly waiting = new Set<string>()
   readonly #deps: LocalMovesDeps
-  /** Directories missing from the folder that have nothing left to move. Locating them again would be expensive. */
+  /**
+   * Local directories that the folder lacks and that `follow` has finished with. They are skipped, because asking the
+   * peer again where they went is expensive.
+   */
   #settled = new Set<string>()
   /** Paths that could not be moved, because their new paths are taken or cannot be created. */
   readonly #blocked = new Set<string>()
@@ -61,7 +64,10 @@ export class LocalMoves {
     this.#followedChanges = changes
   }
 
-  /** True for a path with a waiting or blocked move. It stays local, though its rule may match only the new path. */
+  /**
+   * True if the move of this path, or of an ancestor, is waiting or blocked. Such a path must not be shared, even
+   * though its ignore rule may now match only the destination.
+   */
   keepsLocal(path: string): boolean {
     const isLeft = (one: string): boolean =>
       this.waiting.has(one) || (this.#blocked.has(one) && this.#settled.has(parentOf(one)))

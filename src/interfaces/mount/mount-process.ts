@@ -44,10 +44,12 @@ const calls: MountCalls = {
       maxConcurrency: mountLimits.workers,
       entryTimeout: mountLimits.kernelCacheSeconds,
       attrTimeout: mountLimits.kernelCacheSeconds,
-      // No timeout: an operation would still take effect after it. Requests to the peer have their own deadlines.
+      // Operations get no timeout, because one that timed out would be reported as failed and still take effect.
+      // Requests to the peer have their own deadlines.
       timeout: { default: false, init: mountLimits.answerMs },
     })
-    // fuse-napi has no read-only option, and `statvfs` reports read-only only if the kernel's mount flag is set.
+    // fuse-napi has no read-only option, so append `ro` to its private option string. Without that kernel flag,
+    // `statvfs` would report the mount as writable.
     const { _fuseOptions: options } = fuse as unknown as { _fuseOptions(): string }
     if (isReadOnly) Object.assign(fuse, { _fuseOptions: () => `${options.call(fuse)},ro` })
     await new Promise<void>((resolve, reject) => fuse.mount((error) => (error ? reject(error) : resolve())))
@@ -63,7 +65,7 @@ const calls: MountCalls = {
 }
 
 const channel = new Channel<PeerCalls>(socket, calls)
-// A warning after the peer has died must not end this process before its files are closed.
+// Writing a warning fails once the peer has died. Ignore that, or this process would crash before closing its files.
 process.stderr.on('error', () => {})
 // Ignore these signals. The peer receives them too, and ends this process once the staged changes are safe.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})

@@ -54,7 +54,10 @@ export class OpenFiles {
     if (inode.isFrozen || this.#isFinished) throw errno('EROFS')
   }
 
-  /** Waits for space or throws ENOSPC. Otherwise copying to a full disk would leave empty files, and share them. */
+  /**
+   * Waits until there is space for a file's first write, or throws ENOSPC. Without this check, copying to a full disk
+   * would leave empty files, which would then be shared.
+   */
   async requireRoom(): Promise<void> {
     const bytes = mountLimits.firstWriteBytes
     if (!this.#deps.staging.take(bytes)) await this.#deps.room.wait(bytes)
@@ -112,7 +115,8 @@ export class OpenFiles {
     content.sizeBytes = sizeBytes
     // Use a new staged file for later writes, because the journal may still refer to the bytes of the current one.
     if (sizeBytes === 0) this.#closeFile(inode)
-    // A truncation can undo a failed write: the program rewrites the whole file, or discards a failed append.
+    // A truncation can cancel a failed write. After a truncation to 0, the failure is cleared once the program writes
+    // the first byte again. A truncation to the size at the last close clears any failed append.
     if (inode.failed && sizeBytes === 0) inode.failed = [[0, 1, '']]
     if (inode.failed && sizeBytes > 0 && sizeBytes === inode.closed?.sizeBytes)
       noteRepeated(inode, sizeBytes, Number.POSITIVE_INFINITY)
@@ -129,7 +133,10 @@ export class OpenFiles {
     await this.#deps.journal.requireWritten()
   }
 
-  /** Sets `outlastsFlush` if the file stays open after a flush. The last `close` is followed at once by `release`. */
+  /**
+   * Sets `outlastsFlush` if the file is still open for writing `quietMs` after a flush. FUSE sends a flush for every
+   * `close`, and a `release` right after the last one, so a flush without a release did not end the save.
+   */
   #expectRelease(inode: Inode): void {
     const { content, closed } = inode
     this.#deps.clock.timer(mountLimits.quietMs, () => {
@@ -154,7 +161,8 @@ export class OpenFiles {
     this.#handles.delete(handle)
     this.#deps.reader.release(handle)
     if (--inode.handles > 0) return
-    // Run the committer: staged bytes may now be unused, or a database or incomplete file may have awaited this close.
+    // Schedule the committer, which may now be able to delete unused staged files, merge a database's journals, or
+    // rename an incomplete file.
     if (!inode.content.stored || (inode.place && this.#deps.databases.isHeldBack(inode.place)))
       this.#deps.committer.schedule()
     if (inode.place) this.#deps.overlay.settle(inode.place)
@@ -182,7 +190,7 @@ export class OpenFiles {
     touch(inode, this.#deps.clock.nowMs(), { isModified: true })
     if (content === inode.saved) {
       inode.content = { sizeBytes: content.sizeBytes, extents: [...content.extents] }
-      // The last flush did not end the save after all.
+      // If the file was flushed with data but not closed, this further change shows that the save was not finished.
       inode.outlastsFlush ||= content !== inode.closed && content.sizeBytes > 0
       if (place && content !== inode.closed && isUnfinished(inode)) this.#deps.journal.append([place])
     }

@@ -12,13 +12,19 @@ type LocalAttributes = Pick<Inode, 'mode' | 'atimeMs' | 'mtimeMs' | 'ctimeMs'>
 export class Overlay {
   /** The places that differ from the folder. */
   readonly changed = new Set<Place>()
-  /** Directory changes up to this time are attributed to this mount's own commits. */
+  /**
+   * The end of this mount's last commit; infinite during one. Changes up to this time count as the mount's own, so they
+   * do not invalidate the attributes in `#local`.
+   */
   ownUntilMs = 0
   readonly #entries: Layers
   readonly #places = new Map<string, Place>()
-  /** By directory, the paths in it that have a place at or below them. */
+  /** For each directory, its children that have a place, or a descendant with a place. */
   readonly #below = new Map<string, Set<string>>()
-  /** Local attributes by path. Otherwise sharing would change file times, which `tar` and `git` see as an edit. */
+  /**
+   * The mode and times that each path had when its place was dropped. They override the folder's values, because
+   * otherwise sharing a file would change its times, which `tar` and `git` see as an edit.
+   */
   readonly #local = new Lru<string, { tag: string | null; changedMs: number; attributes: LocalAttributes }>(
     mountLimits.pathsRemembered,
   )
@@ -139,7 +145,7 @@ export class Overlay {
   }
 
   #inodeOf(path: string, entry?: Entry): Inode | undefined {
-    // Another machine may have deleted the directory of a file that is changed here.
+    // Keep showing a directory that another machine has deleted while it contains files that are changed here.
     if (!entry) return this.#hasChangesBelow(path) ? newInode(plainDirectory, contentOf(undefined)) : undefined
     const [inode, local] = [inodeOf(path, entry), this.#local.get(path)]
     if (local && (local.tag ?? '') === entry.tag && entry.changedMs <= Math.max(local.changedMs, this.ownUntilMs))

@@ -20,7 +20,8 @@ export interface OpenFlags {
 /** libfuse renames an open file to such a name instead of deleting it. */
 const hiddenName = /^\.fuse_hidden[0-9a-f]{16}$/
 /**
- * Hard links to git objects are refused, so that `git clone` copies. Git aborts if a link gets another inode number.
+ * Hard links to git objects are refused, so that `git clone` falls back to copying. A link made in a mount has a
+ * different inode number from its source, which would make git abort.
  */
 const gitObject = /(^|\/)objects\/([0-9a-f]{2}|pack|info)\//
 

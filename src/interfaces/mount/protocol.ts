@@ -74,7 +74,10 @@ export interface PeerCalls {
   lookup(path: string): Promise<{ entries: NamedEntry[]; isAll: boolean }>
   /** Returns one page of a directory. The caller must continue until no cursor is returned. */
   list(page: { path: string; cursor?: number | undefined }): Promise<{ entries: NamedEntry[]; cursor?: number }>
-  /** While still fetching, this and `read` reject with a code of `interim` (read-limits.ts), and must be repeated. */
+  /**
+   * While the peer is still fetching the content, `readLink` and `read` reject with one of the `interim` codes
+   * (read-limits.ts). The mount must then repeat the call.
+   */
   readLink(cid: string): Promise<string>
   read(range: { cid: string; offset: number; length: number }): Promise<Uint8Array>
   /** Adds contents to the store. They are protected from garbage collection until the next `store` or `commit` ends. */
@@ -88,7 +91,10 @@ export interface PeerCalls {
   rules(): Promise<string[]>
   /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
   locate(directories: string[]): Promise<[path: string, now: string][]>
-  /** Renames through the kernel. The peer does this: a process cannot be killed while it calls its own mount. */
+  /**
+   * Has the peer rename a path in the mounted directory, so that the kernel sees the rename. The mount's process must
+   * not do this itself, because it could not be killed while it waits for its own file system.
+   */
   rename(paths: { from: string; to: string }): Promise<void>
   report(pending: Pending): Promise<void>
 }

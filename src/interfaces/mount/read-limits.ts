@@ -10,9 +10,12 @@ export const readLimits = {
   chunkBytesMin: MiB / 16,
   /** Chunks that are read ahead, shared by all open files. */
   aheadChunks: 16,
-  /** Read-ahead covers at most this much time at the program's pace, since a seek waits behind it. */
+  /**
+   * Read ahead no more than the program would read in this time at its current speed, because a read after a seek has
+   * to wait for the chunks that were already requested.
+   */
   aheadMs: 1_000,
-  /** With more reads waiting, stalled ones fail early, so that FUSE worker threads remain for other operations. */
+  /** If more reads than this are waiting, stalled ones fail at once, to free FUSE threads for other operations. */
   waitingMax: 32,
   /** How long a failed read is cached. The kernel retries at once, and the retry must not wait again. */
   failureMs: 1_000,
@@ -22,8 +25,9 @@ export const readLimits = {
   stalledInterimMs: 20,
   /** Time without data is counted in ticks of this length, so that a busy or suspended peer does not time out. */
   tickMs: 250,
-  /** Ticks without a byte after which a fetch is stalled, and after which it fails. */
+  /** A fetch counts as stalled after this many ticks without data. */
   stalledTicks: 4,
+  /** A fetch fails after this many ticks without data. */
   failedTicks: 16,
   /**
    * Replaces `failedTicks` if a machine that may have the data was connected when the fetch began: disks take up to 30

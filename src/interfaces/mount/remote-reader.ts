@@ -55,7 +55,8 @@ export class RemoteReader {
     let isOver = false
     for (let index = indexOf(offset); index * chunkBytes < offset + into.byteLength; index++) {
       const start = index * chunkBytes - offset
-      // Copy at once, since the chunk may be freed. After a failure, `into` belongs to FUSE again and is off limits.
+      // Copy each chunk as soon as it is available, because the cache may free it later. Skip the copy if the read has
+      // already failed, because FUSE may then have reused `into`.
       const copy = (chunk: Uint8Array): void => {
         if (!isOver) into.set(chunk.subarray(Math.max(0, -start), into.byteLength - start), Math.max(0, start))
       }
@@ -89,7 +90,8 @@ export class RemoteReader {
   #readAhead(handle: number, range: ReadRange, length: number): void {
     const [{ cid, offset, end }, nowMs] = [range, this.#clock.monotonicMs()]
     let run = this.#runs.get(handle)
-    // The kernel's own read-ahead arrives slightly out of order.
+    // A read within one chunk of the expected offset still counts as sequential, because the kernel's own read-ahead
+    // arrives slightly out of order.
     if (run?.cid !== cid || Math.abs(offset - run.next) > chunkBytes)
       run = { cid, next: offset, bytes: 0, startMs: nowMs, asked: 0 }
     this.#runs.set(handle, run)

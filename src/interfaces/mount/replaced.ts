@@ -10,7 +10,10 @@ import { childOf, nameOf, parentOf } from './paths.ts'
 
 const prefix = '.potluck-replaced-'
 
-/** True for a rename that `ReplacedFiles` requested. It never changes the folder, even in a later process. */
+/**
+ * True if `to` is one of the hidden names that `ReplacedFiles` uses. A rename to such a name never changes the folder,
+ * even if an earlier mount process requested it.
+ */
 export const isReplacement = (to: string): boolean => nameOf(to).startsWith(prefix)
 
 export class ReplacedFiles {
@@ -40,7 +43,7 @@ export class ReplacedFiles {
     if (asked?.from !== from || asked.to !== to) throw errno('EINVAL')
     if (!isOnlyRead(asked.place) || asked.place.holds > 0) throw errno('EBUSY')
     this.#files.unnamed.set(nameOf(to), asked.place.inode!)
-    // The old version no longer has a path, so writes to it would be lost.
+    // Make the old version read-only. It no longer has a path, so writes to it would be lost.
     asked.place.inode!.isFrozen = true
     this.#deps.overlay.drop(asked.place)
   }

@@ -87,7 +87,10 @@ export class Rules {
     return this.#ignores(path, isFolder) || (original !== path && this.#ignores(original, isFolder))
   }
 
-  /** Keeps the ignored files of a directory ignored. Call it before the rename, with the old and new places of its contents. */
+  /**
+   * Ensures that the ignored files in a directory stay ignored after it is renamed. Call it before the rename, with the
+   * old and new places of the directory's contents.
+   */
   async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
     if (!this.#isRead && this.#deps.local.mayExist) await this.read().catch(() => {})
     if (!this.#moved.mayApply) return
@@ -115,7 +118,10 @@ export class Rules {
     return isFragment(path) || (await this.#deps.databases.isJournal(path, content!))
   }
 
-  /** Keeps the deletions of ignored paths on this machine, except those of files that have moved within the folder. */
+  /**
+   * Stops deletions of ignored paths from being shared: the folder keeps the entry, and only this mount hides it. A
+   * deletion is still shared if it is the old path of a shared rename.
+   */
   async keepDeletions(batch: readonly BatchEntry[]): Promise<void> {
     const { entries, removed } = this.#deps
     const moved = new Set(batch.flatMap(({ origin, local }) => (origin && !local ? origin.path : [])))

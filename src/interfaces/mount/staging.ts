@@ -88,7 +88,10 @@ export class StagedFiles {
     return name
   }
 
-  /** Stages new files beside this block directory, if it exists and has more free space than the home directory. */
+  /**
+   * Chooses where new files are staged: beside `blocks` (an added disk's block directory) if that exists and has more
+   * free space than the home directory, and otherwise in the home directory.
+   */
   spillTo(blocks: string | undefined): void {
     const isBetter =
       blocks !== undefined && existsSync(blocks) && this.space(blocks).freeBytes > this.space(this.directory).freeBytes

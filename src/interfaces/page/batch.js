@@ -6,8 +6,8 @@ import { splitByWeight } from './split.js'
 /** @typedef {{ done: string[], failed: FileFailure[], atMs?: number }} BatchResult */
 
 /**
- * The byte budget of a request, and the least that one path uses of it. They keep a request below the API's limits of 1
- * MiB and 5,000 paths. A character takes up to three bytes.
+ * `requestBytes` keeps a request below the API's limit of 1 MiB, counting three bytes per character. Each path counts
+ * as at least `pathBytesMin`, which also keeps a request below the limit of 5,000 paths.
  */
 const [requestBytes, pathBytesMin] = [900_000, 200]
 

@@ -10,7 +10,10 @@ import { sentence } from './words.js'
 
 const codeInAddress = () => /^#pair=(.+)$/.exec(location.hash)?.[1]
 
-/** Gives `{ isIn, device }` or `{ isIn, refusal }`. A device that is paired already stays so if its new code is refused. */
+/**
+ * Signs in, with the pairing code in the URL if there is one. Returns `{ isIn, device }` or `{ isIn, refusal }`. If the
+ * code fails, a device that was already paired signs in with its existing credentials.
+ */
 export async function enterDevice() {
   // A pairing link that is opened in this tab changes only the fragment, so reload to use it.
   addEventListener('hashchange', () => codeInAddress() && location.reload())

@@ -201,8 +201,9 @@ function findingHeadline(alike, viewer) {
 }
 
 /**
- * `urgent` has the problems, the findings that need action, and the first finding that is not a note. `notes` has the
- * exceptions to "safe". A finding is merged into an urgent headline that has the same title.
+ * Builds the headlines for a status. `urgent` has the problems, the findings that need action, and the first finding
+ * that is not a note. `notes` has the findings of level `note`, which qualify a "safe" status. A finding is merged into
+ * an urgent headline that has the same title.
  * @param {Pick<import('../../api/peer.ts').Status, 'problems' | 'findings'>} status
  * @param {Viewer} viewer
  */
@@ -217,7 +218,7 @@ export function headlinesOf({ problems = [], findings = [] }, viewer) {
   for (const alike of groupBy(shown, ({ cause, level }) => `${cause} ${level}`).values()) {
     const headline = findingHeadline(alike, viewer)
     const same = urgent.find(({ title }) => title === headline.title)
-    // A finding has a typed remedy, so its advice and button are more specific than those of its problem.
+    // On a merge, prefer the finding's advice and button. They come from its `remedy`, so they are more specific.
     if (same) Object.assign(same, { advice: headline.advice, way: headline.way ?? same.way })
     else if (alike[0]?.level === 'note') notes.push(headline)
     else urgent.push(headline)

@@ -55,7 +55,7 @@ export class Pager {
     void this.refresh()
   }
 
-  /** All entries, or as many as could be loaded. */
+  /** Loads the remaining entries and returns all of them. If loading fails, the result is incomplete or empty. */
   async all() {
     this.#wanted = Math.max(this.#wanted, this.#listing?.total ?? 0)
     await this.refresh()

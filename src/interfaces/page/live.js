@@ -96,13 +96,19 @@ function applyEvent(topic, value) {
   change({ link: 'live', [topic]: value, ...(isNewer && { isOutdated: true }) })
 }
 
-/** Restarts the idle timeout. After a machine has slept, a dead connection can still appear open. */
+/**
+ * Restarts the timer that treats the connection as lost after `silentMs` without events. It is needed because a dead
+ * connection can still appear open after the machine has slept.
+ */
 function resetIdleTimer() {
   cancelSilence()
   cancelSilence = after(silentMs, () => void onConnectionLost())
 }
 
-/** Handles a lost connection. An event stream does not report why it ended, so an ordinary request finds out. */
+/**
+ * Schedules a reconnect, unless the page is hidden. An event stream does not report why it ended, so this also sends an
+ * ordinary request. If that shows that the credentials are refused, the reconnect is cancelled.
+ */
 async function onConnectionLost() {
   disconnect()
   const again = document.hidden ? undefined : after(retryMs, connect)

@@ -72,7 +72,7 @@ const Outdated = () => html`
   </main>
 `
 
-// By default, a browser leaves the page to open a file that is dropped outside a drop target.
+// Stop the browser from leaving the page to open a file that is dropped outside a drop target.
 for (const type of ['dragover', 'drop'])
   addEventListener(type, (event) => event.dataTransfer.types.includes('Files') && event.preventDefault())
 

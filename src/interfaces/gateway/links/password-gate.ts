@@ -78,7 +78,10 @@ export class PasswordGate {
   }
 }
 
-/** The Set-Cookie value after a correct password. Without a Path it applies to this link, under any proxy prefix. */
+/**
+ * The Set-Cookie value after a correct password. It has no Path, so the browser limits the cookie to the link's URL,
+ * even if a reverse proxy adds a prefix to that URL.
+ */
 export function cookieHeader(link: Link, isSecure: boolean): string {
   return `${cookieName}=${cookieOf(link)}; HttpOnly; SameSite=Lax${isSecure ? '; Secure' : ''}`
 }

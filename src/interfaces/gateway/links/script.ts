@@ -2,8 +2,8 @@
 // without JavaScript.
 
 /**
- * Arrow keys and swipes go from picture to picture. Dragging along the bottom of a player seeks. The browser's Back
- * button returns to the gallery.
+ * Arrow keys and swipes go to the previous or next picture. A drag along the bottom of a player is not a swipe, so that
+ * it can still seek. These steps add no history entry, so the browser's Back button returns to the gallery.
  */
 const steps = `const go=rel=>document.querySelector('a[rel='+rel+']')?.click();let x,y
 addEventListener('click',e=>{const a=e.target.closest('a.step');if(a&&!e.ctrlKey&&!e.metaKey&&!e.shiftKey&&!e.altKey){e.preventDefault();location.replace(a.href)}})

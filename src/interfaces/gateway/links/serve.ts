@@ -200,7 +200,10 @@ async function fileReply(context: ReplyContext): Promise<Reply> {
   return ranged(request.headers, headers, sizeBytes, (bytes) => readFile(content, found.cid, { ...bytes, signal }))
 }
 
-/** Makes the large thumbnail, which is cached for the browser's request. Returns the reason if that fails. */
+/**
+ * Returns why the large thumbnail cannot be made, or undefined if it can. Finds out by making it, which also caches it
+ * for the browser's request that follows.
+ */
 async function previewFailure({ thumbnail }: ReplyContext): Promise<string | undefined> {
   try {
     await thumbnail('large')
@@ -213,7 +216,10 @@ async function previewFailure({ thumbnail }: ReplyContext): Promise<string | und
   }
 }
 
-/** The previous and the next picture or video. Both are undefined if the directory is too large to sort. */
+/**
+ * The names of the previous and the next picture or video in the directory. Both are undefined if this file is neither
+ * a picture nor a video, or if the directory is too large to sort.
+ */
 async function neighborsOf({ content, found, listings, signal }: ReplyContext, name: string) {
   const folder = isTile({ name, type: 'file' }) ? found.way.at(-2) : undefined
   const entries = (folder && (await listings.sorted(content, folder, signal))) ?? []

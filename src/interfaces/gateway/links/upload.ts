@@ -14,7 +14,10 @@ import { noteOf, page, plain } from './replies.ts'
 export interface UploadRequest {
   method: string
   headers: Record<string, string | string[] | undefined>
-  /** Undefined unless files are sent. Calling it lifts the request's time limits, so check access to the link first. */
+  /**
+   * Returns the request body; undefined if the request uploads no files. Calling it lifts the request's time limits, so
+   * check access to the link first.
+   */
   body: (() => AsyncIterable<Uint8Array>) | undefined
   signal: AbortSignal
 }

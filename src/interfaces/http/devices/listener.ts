@@ -91,8 +91,8 @@ async function listenOnOne(app: FastifyInstance, host: string, ports: readonly n
 }
 
 /**
- * How devices reach the listener. `devices.url` comes first, then the hosts that a configured certificate covers, for
- * which the browser shows no warning.
+ * The origins at which devices can reach the listener, best first: `devices.url`, then the hosts that a configured
+ * certificate covers (browsers show no warning for these), then this machine's other addresses.
  */
 function reachOf(
   { x509, isSelfSigned }: DeviceCertificate,

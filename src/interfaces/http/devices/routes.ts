@@ -98,7 +98,10 @@ class Gate {
     return this.#issueCredentials(reply, await this.admit(request, reply, 'resume'))
   }
 
-  /** `signal` aborts if the device is revoked while the request is under way. Throws TOKEN_INVALID and LOGINS_LIMITED. */
+  /**
+   * Authenticates the device that sent a request. The returned `signal` aborts if the device is revoked during the
+   * request. Throws TOKEN_INVALID and LOGINS_LIMITED.
+   */
   async admit(
     request: FastifyRequest,
     reply: FastifyReply,
@@ -124,7 +127,8 @@ class Gate {
     const { grant, release } = await this.#devices.admit(id, revoked)
     if (raw.closed) release()
     raw.once('close', release)
-    // A download in progress cannot report an error, so break its connection. An event stream ends by itself.
+    // On revocation, close the connection of a response that has begun, because a download has no other way to report
+    // an error. An event stream is exempt, since it ends by itself.
     const isStream = request.routeOptions.url === eventsPath
     revoked.signal.addEventListener('abort', () => void (raw.headersSent && !isStream && raw.destroy()))
     return { grant, signal: revoked.signal }

@@ -1,6 +1,6 @@
-// Makes a self-signed X.509 certificate (RFC 5280) for an ECDSA P-256 key. Node.js can only read certificates, so the DER is written
-// here. The certificate has what Apple requires of a TLS server: subject alternative names, `serverAuth`, and at most
-// 825 days of validity.
+// Makes a self-signed X.509 certificate (RFC 5280) for an ECDSA P-256 key. Node.js can only read certificates, so the
+// DER is written here. The certificate has what Apple requires of a TLS server: subject alternative names,
+// `serverAuth`, and at most 825 days of validity.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { isIPv4 } from 'node:net'
 
@@ -41,7 +41,7 @@ export function selfSigned({ hosts, serial, nowMs }: Subject): string {
   )
   const signed = sequence(
     der(0xa0, der(0x02, Uint8Array.of(2))),
-    // The leading byte keeps the integer positive and minimal.
+    // The serial number. A leading 1 makes it positive and free of leading zeros, whatever the random bytes are.
     der(0x02, Uint8Array.of(1), serial),
     algorithm,
     name,

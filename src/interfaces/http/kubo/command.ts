@@ -6,7 +6,7 @@ import type { Options } from './options.ts'
 export interface Call extends ForeignCall {
   args: string[]
   options: Options
-  /** Sends a line ahead of the answer, unless the client is not reading. */
+  /** Sends a JSON line of progress before the answer. The line is dropped if the response's write buffer is full. */
   progress(line: object): void
 }
 

@@ -56,7 +56,10 @@ function attributesIn(name: string, { fixed, preservesMode, preservesMtime }: At
   return { mode: fixed.mode ?? mode, mtimeNs: fixed.mtimeNs ?? mtimeNs }
 }
 
-/** The UnixFS mode for a Go file mode, which has setuid, setgid and the sticky bit in other places. */
+/**
+ * Converts a Go file mode to a UnixFS mode by moving the setuid, setgid and sticky bits to their POSIX positions.
+ * Undefined if the result would be 0.
+ */
 export function permissionsOf(mode: number): number | undefined {
   return ((mode & 0xc0_0000) >> 12) | ((mode & 0x10_0000) >> 11) | (mode & 0o777) || undefined
 }

@@ -8,7 +8,7 @@ import { invalid } from '../foreign-call.ts'
 export interface Part {
   /** The media type, in lower case. */
   type: string
-  /** `name` and `filename` are the parameters of Content-Disposition, decoded as Latin-1. */
+  /** The `name` parameter of Content-Disposition. Like `filename`, it is decoded as Latin-1. */
   name: string
   filename: string
   /** The part's bytes, which can be read only until the next part is requested. */
@@ -20,7 +20,10 @@ type Event = { headers: Headers } | { bytes: Uint8Array } | 'end of part'
 
 const boundaryMax = 200
 
-/** Ends only after the closing boundary and the end of the body. Throws REQUEST_INVALID, and what the body throws. */
+/**
+ * Yields each part, and finishes only once both the closing boundary and the end of the body have been read. Throws
+ * REQUEST_INVALID, and passes on errors from reading the body.
+ */
 export async function* partsOf(contentType: string | undefined, body: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
   const boundary = /^multipart\//i.test(contentType ?? '') ? parametersOf(contentType!).get('boundary') : undefined
   if (!boundary || boundary.length > boundaryMax) throw invalid('the files must be sent as multipart/form-data')
@@ -59,7 +62,8 @@ async function* eventsOf(boundary: string, body: AsyncIterable<Uint8Array>): Asy
   })
   splitter.on('part', (part: Readable) => {
     part.on('header', (headers: Headers) => events.push({ headers })).on('error', () => {})
-    // Pieces are taken as they are pushed: 'data' events come later, and in no order between parts.
+    // Intercept `push` to record the bytes in their original order. 'data' events would fire later, and the events of
+    // different parts could be out of order.
     const push = part.push.bind(part)
     part.push = (bytes: Buffer | null): boolean => {
       events.push(bytes ? { bytes } : 'end of part')

@@ -9,7 +9,7 @@ import { say } from './notice.js'
 export function Copy({ text, what }) {
   const input = useRef()
   const copy = async () => {
-    // Behind a proxy without TLS, browsers do not offer the clipboard API.
+    // Select the text for the `execCommand` fallback: behind a proxy without TLS, browsers have no clipboard API.
     input.current.select()
     if (navigator.clipboard) await navigator.clipboard.writeText(text)
     else if (!document.execCommand('copy')) return

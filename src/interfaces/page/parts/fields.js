@@ -5,7 +5,7 @@ import { useId } from 'preact/hooks'
 /** @typedef {{ target: HTMLInputElement }} InputChange */
 
 /**
- * A text input; further properties go to it.
+ * A labelled text field. Other properties are passed to the input element.
  * @param {{ label: string, hint?: string, value: string, onChange: (value: string) => void, isLong?: boolean }} props
  */
 export function Field({ label, hint, value, onChange, isLong, ...rest }) {
@@ -25,7 +25,7 @@ export function Field({ label, hint, value, onChange, isLong, ...rest }) {
 }
 
 /**
- * A checkbox, or with `group` a radio button; further properties go to it.
+ * A checkbox, or a radio button if `group` is set. Other properties are passed to the input element.
  * @param {{ label: string, hint?: string, checked: boolean, onChange: (checked: boolean) => void, group?: string }} props
  */
 export function Option({ label, hint, checked, onChange, group, ...rest }) {

@@ -3,7 +3,7 @@
 import { html } from 'htm/preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
-/** Rows beyond the edges of the screen, so that fast scrolling finds them drawn. */
+/** Extra rows rendered above and below the viewport, so that fast scrolling shows no gaps. */
 const beyond = 12
 
 /** How many rows before the end `onNearEnd` is called. */
@@ -17,7 +17,8 @@ const px = (length) => `${length}px`
  */
 export function useVisibleRows(list, { height, count, beyond, onNearEnd }) {
   const [[first, last], set] = useState([0, 0])
-  // A layout effect, because the cleanup of `useEffect` runs a frame late, when a scroll event could find no list.
+  // Use a layout effect so that the listeners are removed together with the list. `useEffect` cleans up a frame later,
+  // and a scroll event in between would measure an element that is gone.
   useLayoutEffect(() => {
     if (height === 0) return
     const measure = () => {

@@ -35,8 +35,8 @@ export function isAlone(members) {
 }
 
 /**
- * True for an offline machine that is not a sleeper. Always false on a sleeper that reaches no other machine, since
- * its own network may be down.
+ * True if `member` is offline although it should be always on. Always false if this machine is often off and reaches no
+ * other machine, since its own network may be down.
  * @param {MemberInfo} member
  * @param {MemberInfo[]} members
  */

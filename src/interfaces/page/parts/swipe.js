@@ -32,7 +32,7 @@ export function useSwipe(onSwipe) {
     /** @param {TouchEvent} event */
     ontouchmove(event) {
       const distance = distanceOf(event)
-      // Otherwise the browser may also take a swipe to the right for Back.
+      // Prevent the default action, or the browser may also treat a swipe to the right as its Back gesture.
       if (distance !== 0 && event.cancelable) event.preventDefault()
       shift(event, distance)
     },

@@ -1,7 +1,7 @@
 // Keeps small thumbnails in the browser's cache storage, because Chrome disables its HTTP cache after a certificate
 // warning. Only responses marked `immutable` are kept, which excludes the thumbnails of private folders.
 
-/** How many thumbnails, of about 15 kB each, remain when the cache is opened. The oldest are deleted first. */
+/** Opening the cache deletes the oldest thumbnails until at most this many remain. Each is about 15 kB. */
 const keptMax = 4_000
 /** @type {Promise<Cache | undefined> | undefined} */
 let opened
@@ -14,7 +14,7 @@ async function openCache() {
 }
 
 /**
- * The caller must revoke the object URL that it gets.
+ * Loads a thumbnail from the cache or the peer, and returns an object URL for it, which the caller must revoke.
  * @param {string} address
  * @param {AbortSignal} signal
  */

@@ -82,7 +82,8 @@ export function QueuedImage({ src, alt, fallback }) {
 }
 
 /**
- * Calls `onAvailable` when a thumbnail that failed can be loaded. An image does not say why it failed, so this requests one byte.
+ * Retries a failed thumbnail after growing pauses, and calls `onAvailable` once it can be loaded. Each retry fetches
+ * one byte, which unlike an image element gives an error code. NO_THUMBNAIL ends the retries.
  * @param {string} src
  * @param {boolean} hasFailed
  * @param {() => void} onAvailable
