@@ -27,7 +27,10 @@ export async function enter() {
 /** Whether the page came from the listener for paired devices. */
 export const isDevicePage = 'device' in document.documentElement.dataset
 
-/** Trades a pairing code, or else this browser's cookie, for a pass. Gives `{ name, isReadOnly }`. Throws PeerError. */
+/**
+ * Exchanges a pairing code for a pass, and stores the pass. Without a code, this browser's cookie identifies the
+ * device. Returns the device's `{ name, isReadOnly }`. Throws PeerError.
+ */
 export async function enterAsDevice(code) {
   const response = await send(code ? '/pair' : '/pair/resume', { headers: json, body: JSON.stringify({ code }) })
   const { pass, device } = await response.json()
@@ -59,7 +62,7 @@ export async function ask(operation, args = {}, { signal } = {}) {
   return await response.json()
 }
 
-/** The first `most` bytes at the address of a file. */
+/** Downloads at most the first `most` bytes of the file at the URL `address`. */
 export async function load(address, { most, signal }) {
   const response = await send(address, { method: 'GET', headers: { range: `bytes=0-${most - 1}` }, signal })
   return new Uint8Array(await response.arrayBuffer())

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 
 /**
- * The value is null until one has been chosen.
+ * Like `useState`, but stores the value under `key`. The value is null until the user has chosen one.
  * @param {string} key
  * @returns {[string | null, (value: string) => void]}
  */

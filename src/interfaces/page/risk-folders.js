@@ -17,7 +17,8 @@ export function fatesOf({ folders = [], findings }) {
     const named = folders.filter((folder) => folder.name === name)
     const holders = [...new Set(named.flatMap((folder) => folder.holders))]
     const isComplete = holders.length > 0 && named.every(({ complete }) => complete)
-    // The finding `records` concerns only plain folders.
+    // An `unchecked` finding that names no folder puts every folder in doubt. A `records` finding does so only for
+    // plain folders.
     const isDoubted = general.has('unchecked') || (general.has('records') && named.some((folder) => !folder.private))
     return { name, holders, findings: own, fate: fateOf(own, { isComplete, isDoubted }) }
   })

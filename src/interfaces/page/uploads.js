@@ -58,7 +58,10 @@ addEventListener('beforeunload', (event) => {
 /** The files chosen in a file input, including the contents of directories. */
 export const chosenFiles = (list) => [...list].map((file) => ({ path: file.webkitRelativePath || file.name, file }))
 
-/** The dropped files, with the contents of directories. Call it during the event: the browser then clears `items`. */
+/**
+ * The dropped files, including the contents of directories. Call it during the drop event, because the browser clears
+ * `items` afterwards.
+ */
 export async function droppedFiles({ items }) {
   const entries = [...items].flatMap((item) => item.webkitGetAsEntry?.() ?? [])
   const files = []

@@ -5,7 +5,7 @@ const units = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB']
 /** `1.5 GB`, in decimal units, as disk vendors and file managers use. */
 export function sizeText(bytes) {
   let [value, unit] = [Math.max(0, bytes), 0]
-  // From 999.5, rounding would give `1000 MB` instead of `1 GB`.
+  // Switch to the next unit at 999.5, or rounding would give `1000 MB` instead of `1 GB`.
   while (value >= 999.5 && unit < units.length - 1) {
     value /= 1000
     unit++
@@ -37,14 +37,17 @@ const steps = [
   [86_400 * 14, 'day', 86_400],
 ]
 
-/** `3 minutes`; for more than two weeks in weeks. */
+/** A duration rounded to one unit, such as `3 minutes`. From 14 days on, the unit is weeks. */
 export function spanText(ms) {
   const seconds = Math.max(0, Math.round(ms / 1000))
   const [, word, each] = steps.find(([below]) => seconds < below) ?? [0, 'week', 604_800]
   return counted(Math.max(1, Math.round(seconds / each)), word)
 }
 
-/** `just now`, `3 minutes ago`, or a date. A future time comes from a wrong clock, and its date makes that visible. */
+/**
+ * `just now`, `3 minutes ago`, or the date if the time is a week or more ago. A time that is a minute or more in the
+ * future is also shown as a date, so that the user notices the wrong clock.
+ */
 export function agoText(at, nowMs) {
   const pastMs = nowMs - new Date(at).getTime()
   if (pastMs > -60_000 && pastMs < 60_000) return 'just now'

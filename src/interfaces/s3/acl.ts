@@ -15,8 +15,8 @@ export const privateAcl: Reply = {
 }
 
 /**
- * Accepts a request to set the private ACL. The router has already refused the values that are not equivalent to
- * `private` in `x-amz-acl`.
+ * Accepts a request that sets the ACL with the `x-amz-acl` header and has no body. Nothing needs to change, because the
+ * router has already refused every value that is not equivalent to `private`.
  */
 export async function acceptPrivateAcl(call: S3Call): Promise<Reply> {
   if ((await readDocument(call.body(), 'AccessControlPolicy')) || !call.request.headers.has('x-amz-acl'))

@@ -21,7 +21,7 @@ export class Addressing {
   bucketOf(header: string): string | undefined {
     const [host, domain] = [hostOf(header), this.#settings()['s3.domain']]
     const local = [...this.#ownLabels(), 's3', 'potluck'].map((label) => `${label}.localhost`)
-    // The longest domain counts, as in `photos.s3.localhost`.
+    // Use the longest matching domain, so that `photos.s3.localhost` names the bucket `photos`, not `photos.s3`.
     const domains = [domain, ...local, 'localhost'].filter(Boolean).sort((a, b) => b.length - a.length)
     const base = domains.find((one) => host === one || host.endsWith(`.${one}`))
     if (base === undefined || base === host) return undefined
@@ -30,8 +30,9 @@ export class Addressing {
   }
 
   /**
-   * Refuses a path-style request whose host is an existing bucket followed by a name of this machine: its sender most likely means that
-   * bucket. Call it only for authenticated requests.
+   * Refuses a request that was parsed as path-style but was probably meant as virtual-hosted: its host is an existing
+   * bucket followed by a name of this machine, and its path names a different bucket. The host of an accepted
+   * path-style request counts as a name of this machine from then on. Call it only for authenticated requests.
    */
   async requireUnambiguous(request: S3Request, buckets: () => Promise<string[]>): Promise<void> {
     const host = hostOf(request.sentHeaders.get('host') ?? '')

@@ -69,7 +69,7 @@ export function attributesOf({
     if (attributes?.headers.every(({ name, value }) => isStoredHeader(name) && isHeaderValue(value)))
       return { ...attributes, headers: withTime(attributes.headers, mtimeMs) }
   } catch {
-    // Treated like no extension.
+    // Ignore an extension that cannot be decoded, and use the defaults below.
   }
   // The MD5 is unknown, so derive a multipart-style ETag from the CID. Clients do not check those against an MD5.
   return {
@@ -81,8 +81,8 @@ export function attributesOf({
 }
 
 /**
- * Updates the stored mtime header if the file's time has changed since the upload. Values in other formats stay
- * unchanged, because potluck 0.2.0 did not apply them to the file.
+ * Updates the stored mtime header if the file's time has changed since the upload. Only a non-negative number of
+ * seconds with up to 11 whole digits is updated, because potluck 0.2.0 did not apply other values to the file.
  */
 function withTime(headers: StoredHeaders, mtimeMs: number): StoredHeaders {
   const isOutdated = ({ name, value }: StoredHeaders[number]): boolean =>
@@ -147,7 +147,7 @@ export const standardHeaders = [
 const isStoredHeader = (name: string): boolean =>
   standardHeaders.includes(name) || (name.startsWith(userPrefix) && isHeaderName(name))
 
-/** The headers of a request that belong to its object. */
+/** Selects the request headers that are stored with the object. Throws MetadataTooLarge. */
 export function headersToStore(headers: ReadonlyMap<string, string>): StoredHeaders {
   const kept: { name: string; value: string }[] = []
   let [userBytes, encodedBytes] = [0, 0]
@@ -175,7 +175,7 @@ function withoutChunking(encodings: string): string {
     .trim()
 }
 
-/** The modification time that rclone and s3fs send, in seconds since 1970. */
+/** The modification time in milliseconds, from the header in which rclone and s3fs send it as seconds since 1970. */
 export function mtimeOf(headers: StoredHeaders): number | undefined {
   const value = headers.find(({ name }) => name === mtimeHeader)?.value ?? ''
   const [, seconds, fraction = ''] = /^(-?\d{1,12})(?:\.(\d+))?$/.exec(value) ?? []

@@ -94,7 +94,8 @@ export function openBody(
 
 function headerChecksum({ headers, sentHeaders }: S3Request): ReturnType<typeof declaredChecksum> {
   const declared = declaredChecksum(sentHeaders) ?? declaredChecksum(headers)
-  // The JavaScript SDK puts the CRC32 of an empty body into every URL that it presigns for an upload.
+  // Ignore the CRC32 of an empty body if it comes from the URL. The JavaScript SDK puts that value into every upload
+  // URL that it presigns, whatever the content will be.
   const isPlaceholder = declared?.value === 'AAAAAA==' && !sentHeaders.has(checksumHeader(declared.algorithm))
   return isPlaceholder ? undefined : declared
 }

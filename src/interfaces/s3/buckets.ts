@@ -15,7 +15,7 @@ export async function listBuckets({ served, grant, signal, request: { query } }:
   const [prefix, after = ''] = [query.get('prefix'), query.get('continuation-token')]
   const all = (await served.names(grant, { signal })).filter((name) => name.startsWith(prefix ?? '') && name > after)
   const names = all.slice(0, wholeNumber(query.get('max-buckets'), 'max-buckets'))
-  // Folders do not record when they were created, and clients require the element.
+  // Report 1970 as the creation date: clients require one, but folders do not record it.
   const created = dateOf(0).toISOString()
   const buckets = names.map((name) => element('Bucket', fields({ Name: name, CreationDate: created })))
   const next = names.length < all.length ? names.at(-1) : undefined
@@ -32,7 +32,8 @@ export async function createBucket(call: S3Call): Promise<Reply> {
   if (hasLock && grant.isAppendOnly) throw new S3Error('AccessDenied', 'an append-only key cannot enable Object Lock')
   const created = { headers: { location: request.hostBucket ? `/${request.hostBucket}` : request.rawPath } }
   try {
-    // rclone creates a bucket before it uploads. That must work for every existing folder, whatever its name.
+    // Look for an existing folder before validating the name. rclone sends CreateBucket before it uploads, and that
+    // must work even for a folder whose name is not a valid bucket name.
     await served.open(grant, request.bucket, 'write', { signal })
   } catch (error) {
     if (codeOf(error) !== 'FOLDER_UNKNOWN') throw error

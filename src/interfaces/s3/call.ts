@@ -57,7 +57,8 @@ export class S3Call {
   }
 
   bucket(use: Use, name = this.request.bucket): Promise<Bucket> {
-    // Reading the source of a copy is part of a write, so it does not count as a read here.
+    // Only GET and HEAD may be answered without a majority, which a response header then reports. Such a read may be
+    // stale, so it must not supply the source of a copy.
     const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
     const mark = (consistency: string): void =>
       void this.#parts.response.setHeader('x-potluck-consistency', consistency)
@@ -90,7 +91,7 @@ export class S3Call {
 export async function* wireOf(incoming: IncomingMessage, response: ServerResponse): AsyncGenerator<Buffer> {
   if (incoming.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
   try {
-    // The connection must survive a refused body, to carry the error.
+    // Keep the connection open if the consumer stops reading early, so that the error can still be sent.
     yield* incoming.iterator({ destroyOnReturn: false })
   } catch {
     throw new S3Error('IncompleteBody', 'the body is cut off')
@@ -102,7 +103,8 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
   // Content-Length comes from the folder's entry, which any member may have written. If the content has a different
   // size, break the connection, or the client would misread later responses.
   response.strictContentLength = true
-  // The headers wait for the first bytes, so that an unreachable object gets an error and not a broken connection.
+  // Send the headers only once the first bytes are available. If the content cannot be fetched at all, the client then
+  // gets an error response instead of a broken connection.
   for await (const piece of reply.content) {
     if (!response.headersSent) writeHead(response, reply)
     await writeAndFlush(response, piece, signal)
@@ -117,7 +119,8 @@ export function sendError(
   { status, headers, code, message }: S3Error,
   requestId: string,
 ): void {
-  // Only a reply that `keepAlive` has begun is chunked. Within an object's bytes, an error can only break the connection.
+  // Once an object's bytes are being sent, the only way to report an error is to break the connection. A reply that
+  // `keepAlive` has begun can still carry the error in its body, and is the only kind with chunked encoding.
   if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
   const xml = element('Error', fields({ Code: code, Message: message, RequestId: requestId }))
   sendDocument(response, { status, headers: { ...headers, 'x-amz-request-id': requestId }, xml })
@@ -133,7 +136,7 @@ function sendDocument(response: ServerResponse, reply: Reply): void {
 }
 
 function writeHead(response: ServerResponse, { status = 200, headers = {} }: Reply): void {
-  // Node decodes Content-Disposition as UTF-8 if it follows Content-Length, which would corrupt its bytes.
+  // Put Content-Length last. Node decodes a Content-Disposition that follows it as UTF-8, which corrupts its bytes.
   const { 'content-length': length, ...others } = headers
   const all = Object.entries({ ...others, 'content-length': length })
   response.writeHead(status, Object.fromEntries(all.filter(([, value]) => value !== undefined)))

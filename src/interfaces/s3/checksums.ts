@@ -1,4 +1,4 @@
-// The checksum algorithms of S3, and how the checksums of parts make up that of an object.
+// The checksum algorithms of S3, and how the checksums of an object's parts are combined into one.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import type { IHasher } from 'hash-wasm'
@@ -32,7 +32,7 @@ export function algorithmNamed(name: string | undefined): Algorithm | undefined 
   return algorithm
 }
 
-/** The one checksum among headers or trailers, still in base64. */
+/** The value of the `x-amz-checksum-*` header, still in base64, and its algorithm. Throws if there are several. */
 export function declaredChecksum(
   headers: ReadonlyMap<string, string>,
 ): { algorithm: Algorithm; value: string } | undefined {

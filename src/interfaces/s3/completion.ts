@@ -101,7 +101,10 @@ export function chooseParts(listed: readonly ListedPart[], stored: readonly Uplo
   return chosen
 }
 
-/** Throws if the request states another size or checksum than the parts have. */
+/**
+ * Builds the attributes of the completed object. Throws if the request declares a size or checksum that does not match
+ * the parts.
+ */
 export async function completedAttributes(
   { headers }: S3Request,
   upload: Upload,

@@ -14,10 +14,14 @@ export function matchesEtag(list: string, etag: string): boolean {
   return list.split(',').some((one) => ['*', etag, etag.slice(1, -1)].includes(one.trim()))
 }
 
-/** HTTP dates have whole seconds. */
+/** Rounds a time in milliseconds down to a whole second, the resolution of HTTP dates. */
 export const wholeSeconds = (atMs: number): number => Math.floor(atMs / 1000) * 1000
 
-/** False if the client's copy is current. Follows the order of RFC 9110, section 13.2.2, and ignores invalid dates as it says. */
+/**
+ * Evaluates the conditional headers, whose names begin with `prefix`. Returns false if the client's copy is current,
+ * and throws if If-Match or If-Unmodified-Since fails. Follows the order of RFC 9110, section 13.2.2, and ignores
+ * invalid dates as the RFC requires.
+ */
 export function isModified(headers: Headers, prefix: string, etag: string, writtenMs: number): boolean {
   const [match, noneMatch] = [headers.get(`${prefix}if-match`), headers.get(`${prefix}if-none-match`)]
   const ageMs = (name: string): number => Date.parse(headers.get(prefix + name) ?? '') - wholeSeconds(writtenMs)
@@ -28,7 +32,7 @@ export function isModified(headers: Headers, prefix: string, etag: string, writt
 
 export type WriteCheck = (current: ObjectInfo | undefined) => void
 
-/** Undefined for an unconditional write. */
+/** Returns a check that throws unless If-Match and If-None-Match hold. Undefined if the request has neither. */
 export function writeCheck(headers: Headers): WriteCheck | undefined {
   const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')]
   if (match === undefined && noneMatch === undefined) return undefined
@@ -41,7 +45,7 @@ export function writeCheck(headers: Headers): WriteCheck | undefined {
   }
 }
 
-/** Undefined for the whole object. */
+/** Parses a Range header. Returns undefined if the whole object is to be sent. Throws InvalidRange. */
 export function requestedRange(header: string | undefined, sizeBytes: number): Bytes | undefined {
   const range = rangeOf(header, sizeBytes)
   if (range === 'none') throw invalidRange(sizeBytes)

@@ -58,7 +58,10 @@ export function corsDocument(rules: readonly CorsRule[]): Markup {
   return resultDocument('CORSConfiguration', described)
 }
 
-/** The headers of the first rule that allows the request, or undefined if none does. `headers` are in lowercase. */
+/**
+ * The CORS response headers from the first rule that allows the request, or undefined if none does. The requested
+ * header names in `headers` must be in lowercase.
+ */
 export function corsHeaders(
   rules: readonly CorsRule[],
   { origin, method, headers }: { origin: string; method: string; headers: readonly string[] },

@@ -56,7 +56,10 @@ export class Cors {
     return { headers: { ...allowed, vary: 'Origin, Access-Control-Request-Method, Access-Control-Request-Headers' } }
   }
 
-  /** Lets a page read the reply, even an error, if a rule allows that. `grant` is undefined until the request is authenticated. */
+  /**
+   * If a rule allows the request, sets the CORS headers that let a web page read the reply, even if it is an error.
+   * `grant` is undefined until the request is authenticated.
+   */
   async allow(
     response: ServerResponse,
     request: S3Request,

@@ -55,7 +55,7 @@ export async function deleteObjects(call: S3Call): Promise<Reply> {
       return element('Error', [named, fields({ Code: code, Message: message })])
     }
   }
-  // Concurrent writes share a commit.
+  // Start all deletions at once, so that the bucket can batch them into shared commits.
   const settled = await Promise.allSettled(deletions.map(resultOf))
   const results = settled.map((result) => {
     if (result.status === 'rejected') throw result.reason

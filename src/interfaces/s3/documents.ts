@@ -1,4 +1,4 @@
-// S3's XML documents: reading those of requests, and the elements that several replies share.
+// S3's XML documents: parsing request bodies, and building the elements that several replies share.
 import {
   type Content,
   childrenOf,
@@ -99,7 +99,7 @@ export function timeOf(text: string): number | undefined {
   const [time = '', day = ''] =
     /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.exec(text.trim()) ?? []
   const atMs = Date.parse(time)
-  // Date.parse takes 30 February for a day in March.
+  // Check that the day exists: Date.parse accepts 30 February, and returns a day in March.
   return atMs >= 0 && new Date(day).toISOString().startsWith(day) ? atMs : undefined
 }
 
@@ -140,5 +140,5 @@ const lastDateMs = Date.UTC(9999, 11, 31)
 /** Clamps a time to the years 1970 to 9999, which clients can parse. Other members may have stored any value. */
 export const dateOf = (atMs: number): Date => new Date(Math.max(0, Math.min(atMs, lastDateMs)))
 
-/** Objects belong to the cluster, whichever key wrote them. */
+/** The owner reported for every bucket and object: they belong to the cluster, whichever access key wrote them. */
 export const owner = fields({ ID: 'potluck', DisplayName: 'potluck' })

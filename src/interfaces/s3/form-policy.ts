@@ -18,7 +18,10 @@ export interface Policy {
 const invalid = (why: string): S3Error => new S3Error('InvalidPolicyDocument', why)
 const denied = (why: string): S3Error => new S3Error('AccessDenied', why)
 
-/** Fields that need no condition. A checksum can only make an upload fail. */
+/**
+ * The fields that a form may have without a condition in its policy. Checksums are among them, because adding one can
+ * only make an upload fail.
+ */
 const unconditioned = /^(policy|signature|awsaccesskeyid|x-amz-signature|x-amz-checksum-.*|x-ignore-.*)$/
 
 export function policyOf(encoded: string): Policy {
@@ -49,7 +52,7 @@ export function policyOf(encoded: string): Policy {
 function parsed(encoded: string): { expiration?: unknown; conditions?: unknown } | null {
   try {
     const bytes = Buffer.from(atob(encoded), 'latin1')
-    // Policies may escape a dollar sign, which JSON does not allow.
+    // Unescape `\$` first: policies may contain it, but it is not valid JSON.
     return JSON.parse(bytes.toString().replace(/\\./g, (pair) => (pair === '\\$' ? '$' : pair)))
   } catch {
     throw invalid('the policy must be JSON in base64')
@@ -73,7 +76,7 @@ function sizeOf(value: unknown): number {
 export function requireAllowed({ conditions }: Policy, fields: FormFields): void {
   for (const { name, value, isPrefix } of conditions) {
     const given = fields.get(name) ?? ''
-    // Browsers use the last of several content types.
+    // Check the prefix of every content type in a comma-separated list, because browsers use the last one.
     const each = name === 'content-type' ? given.split(',').map((type) => type.trim()) : [given]
     if (isPrefix ? !each.every((one) => one.startsWith(value)) : given !== value)
       throw denied(`the field '${name}' does not meet the policy`)

@@ -14,20 +14,26 @@ export const s3Limits = {
   corsBytesMax: 64 * 1024,
   clockSkewMs: 15 * 60_000,
   presignedMsMax: 7 * 24 * 3_600_000,
-  /** The metadata that a folder can store with a file's entry. */
+  /** The size limit of the metadata that a folder stores with a file's entry. */
   extensionBytesMax: 4_096,
   /** The encoded size of an object's stored headers. The rest of `extensionBytesMax` is for digests and part sizes. */
   headerBytesMax: 3_584,
-  /** 10,000 parts with SHA-256 checksums take 2 MB, and so do 1,000 keys of the greatest length with some escapes. */
+  /**
+   * The size limit of an XML request body. A list of 10,000 parts with SHA-256 checksums takes 2 MB, and so does a list
+   * of 1,000 keys of the greatest length with some escapes.
+   */
   xmlBytesMax: 4 * 1024 * 1024,
   xmlDepthMax: 8,
   xmlElementsMax: 60_000,
-  /** A chunk's header or a trailer; the longest real one has 100 bytes. */
+  /** The size limit of a chunk header or trailer line. The longest that real clients send has 100 bytes. */
   chunkLineBytesMax: 512,
   trailersMax: 8,
-  /** Origins or headers in one CORS rule or preflight; matching costs their product. */
+  /**
+   * The most origins or headers in one CORS rule or preflight. It bounds the cost of comparing every header of a
+   * preflight with every header of a rule.
+   */
   corsValuesMax: 100,
-  /** The fields of a POST form, which are read before their sender is known. Amazon allows 20 KB. */
+  /** The size limit of a POST form's fields, which are read before authentication. Amazon allows 20 KB. */
   formBytesMax: 32 * 1024,
   /**
    * Many clients read the reply only after sending their whole body, so this much of a refused body is discarded before
@@ -36,6 +42,6 @@ export const s3Limits = {
   discardedBytesMax: 64 * 1024 * 1024,
   /** The interval of keep-alive bytes during a slow operation. Clients give up after 30 to 60 s of silence. */
   keepAliveMs: 10_000,
-  /** Host names of this server that are remembered to recognize `BUCKET.HOST`. */
+  /** How many of this server's host names are remembered, in order to recognize `BUCKET.HOST`. */
   endpointsKept: 64,
 } as const

@@ -55,7 +55,7 @@ export async function putRetention(call: S3Call): Promise<Reply> {
   return await annotate(call, bucket, { retention: retentionIn(await readSettings(call.body(), 'Retention')) })
 }
 
-/** An empty document removes the retention. */
+/** Returns null for an empty `Retention` element, which asks to remove the retention. */
 export function retentionIn(document: XmlElement): Annotations['retention'] {
   const given = new Children(document, 'Mode RetainUntilDate')
   if (given.size === 0) return null

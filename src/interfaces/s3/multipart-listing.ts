@@ -37,7 +37,7 @@ export async function listUploads(call: S3Call): Promise<Reply> {
 
 const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b))
 
-/** `all` is in the order of IDs. */
+/** `all` must be sorted by upload ID, so that uploads of the same key are listed in that order. */
 function pageOf(all: Upload[], { prefix, delimiter, limit }: Listing, after: string, afterId: string): Page<Upload> {
   const page: Page<Upload> = { items: [], prefixes: [], next: undefined }
   let last: Page<Upload>['next']

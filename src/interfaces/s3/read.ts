@@ -67,7 +67,7 @@ function versionHeaders({ writtenMs, versionId }: ObjectInfo): { 'last-modified'
   return { 'last-modified': dateOf(writtenMs).toUTCString(), 'x-amz-version-id': versionId }
 }
 
-/** The stored headers, with the overrides of the request. */
+/** The object's stored headers, overridden by the request's `response-*` query parameters. */
 function describedBy({ key, query }: S3Request, attributes: Attributes): Record<string, string> {
   const headers: Record<string, string> = Object.fromEntries(attributes.headers.map(({ name, value }) => [name, value]))
   headers['content-type'] ??= mime.getType(key) ?? 'application/octet-stream'
@@ -93,7 +93,10 @@ function requestedPart(
   return part
 }
 
-/** The checksum headers of an object or one part. Other ranges get none, since clients verify the bytes received. */
+/**
+ * The checksum headers for a whole object or one part. Any other range gets none, because clients would compare the
+ * object's checksum with the bytes that they received.
+ */
 export function checksumHeaders(attributes: Attributes, range?: Bytes, part?: ObjectPart): Reply['headers'] {
   const value = range ? part?.checksum && base64(part.checksum.digest) : checksumText(attributes)
   if (!attributes.checksum || !value) return {}

@@ -58,6 +58,6 @@ function verify(request: S3Request, time: string, secret: string, signature: str
   const suffix = parameters.length > 0 ? `?${parameters.join('&')}` : ''
   const matches = (path: string): boolean =>
     sameText(createHmac('sha1', secret).update(head).update(`${path}${suffix}`).digest('base64'), signature)
-  // Some clients sign a bucket's path with a slash that they do not send.
+  // For a bucket's path, also try it with a trailing slash, which some clients sign but do not send.
   if (!matches(rawPath) && !(key === '' && !rawPath.endsWith('/') && matches(`${rawPath}/`))) throw wrongSignature()
 }

@@ -12,7 +12,7 @@ export interface Claim {
   readonly region: string | undefined
   /** Throws if the request is not valid at this time. */
   checkTime(nowMs: number): void
-  /** Throws SignatureDoesNotMatch. */
+  /** Throws SignatureDoesNotMatch. For a version 4 request, returns the verifier for the chunks of its body. */
   verify(secret: string): ChunkSignatures | undefined
 }
 

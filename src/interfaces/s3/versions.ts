@@ -55,7 +55,7 @@ async function requireObject(
   versionId: string | undefined,
 ): Promise<ObjectInfo> {
   if (found && !('isDeleteMarker' in found)) return found
-  // Without versioning, `null` names the current object.
+  // Without versioning, the version ID `null` means the current object, so report the key as missing.
   if (versionId === undefined || (versionId === 'null' && !(await bucket.settings()).versioning))
     throw noSuchKey(found && versionHeaders(found))
   if (!found) throw new S3Error('NoSuchVersion', 'the version does not exist, or has expired')

@@ -38,7 +38,10 @@ export async function putObject(call: S3Call): Promise<Reply> {
   }
 }
 
-/** While versioning is suspended, the reply to a write names no version. */
+/**
+ * The version and expiry headers for the reply to a write. They omit the version ID `null`, which objects get while
+ * versioning is suspended.
+ */
 export async function writtenHeaders(bucket: Bucket, object: ObjectInfo): Promise<Record<string, string | undefined>> {
   const versionId = object.versionId === 'null' ? undefined : object.versionId
   return { 'x-amz-version-id': versionId, ...(await expiryHeader(bucket, object)) }

@@ -21,8 +21,8 @@ export async function openProtocol(
 }
 
 /**
- * Throws only if a listener that a flag asks for fails. If one from the saved settings fails, the peer warns and keeps
- * running, because other members depend on its copies.
+ * Throws if a listener requested by a command-line flag cannot be opened. If one from the saved settings fails, the
+ * peer only warns and keeps running, because other members depend on its copies.
  */
 export async function openProtocols(
   { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },

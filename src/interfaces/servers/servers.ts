@@ -101,7 +101,7 @@ async function openGateway(
     const served = { ...hostPort(address), network: settings.network, token }
     const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, served))
     peer.opening.servedAt(gateway.address)
-    // A listener on all addresses answers on loopback too.
+    // If the gateway listens on all addresses, give the page its loopback address.
     peer.page.gateway = gateway.address.replace('//0.0.0.0:', '//127.0.0.1:')
     return gateway
   } catch (error) {

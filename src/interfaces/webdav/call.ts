@@ -81,7 +81,10 @@ export class DavCall {
     })
   }
 
-  /** The request body, which throws if it is cut off. Abandoning it leaves the connection open for the response. */
+  /**
+   * The request body. Iterating throws if the body is cut off. If the caller stops early, the connection stays open for
+   * the response.
+   */
   body(): AsyncIterable<Uint8Array> {
     if (this.header('expect')) this.response.writeContinue()
     return this.request.iterator({ destroyOnReturn: false })

@@ -7,7 +7,10 @@ import { Refusal, refusalOf } from './refusal.ts'
 import { etagOf, placeOf, type Resource } from './resources.ts'
 import { type Validators, validatorsOf } from './validators.ts'
 
-/** The status of a request whose condition fails, in the order of RFC 9110, section 13.2.2. Pure. */
+/**
+ * Evaluates HTTP's conditional headers in the order of RFC 9110, section 13.2.2. Returns the status for the first one
+ * that fails, or undefined if all hold. Pure.
+ */
 export function failedCondition(
   headers: IncomingHttpHeaders,
   current: Validators | undefined,
@@ -19,9 +22,10 @@ export function failedCondition(
   const since = (date = ''): 'same' | 'changed' | undefined => {
     const dateMs = Date.parse(date)
     if (!current || Number.isNaN(dateMs)) return undefined
-    // A writing client may have taken its date from a listing, which shows `fileTime`.
+    // For a write, also accept `fileTime`: the client may have taken its date from a listing, which shows that time.
     if (dateMs === Number(current.modified) || (!isRead && dateMs === Number(current.fileTime))) return 'same'
-    // A date before `written` counts as changed, since it may belong to an earlier version that is no longer kept.
+    // Any other date before `written` counts as changed, since it may belong to an earlier version that is no longer
+    // kept.
     return dateMs >= Math.max(Number(current.modified), Number(current.written)) ? 'same' : 'changed'
   }
   const { 'if-match': match, 'if-none-match': noneMatch } = headers
@@ -32,7 +36,10 @@ export function failedCondition(
   return isRead ? 304 : 412
 }
 
-/** Throws 412, or 304 for a GET or HEAD. `resource` is the target of the request's URL. */
+/**
+ * Throws 412 if the If header or a conditional header fails, or 304 if the client of a GET or HEAD already has the
+ * current content. `resource` is the target of the request's URL.
+ */
 export async function requireConditions(call: DavCall, resource: Resource): Promise<void> {
   if (call.lists.length > 0 && !(await ifHolds(call, resource))) throw new Refusal(412, 'the If header does not hold')
   const current = resource.entry && (await validatorsOf(resource))
@@ -62,7 +69,8 @@ async function ifHolds(call: DavCall, own: Resource): Promise<boolean> {
 }
 
 /**
- * The resource that a URL in the If header names. Undefined if the key may not read it, so that nothing is revealed.
+ * The resource that a URL in the If header names. Undefined if it is on another server, if its folder does not exist,
+ * or if the access key may not read it. These cases look alike, so that nothing is revealed.
  */
 async function tagged(call: DavCall, url: string): Promise<Resource | undefined> {
   const path = call.pathOf(url)

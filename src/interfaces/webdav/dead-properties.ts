@@ -13,7 +13,7 @@ export interface DeadProperty extends XmlName {
   readonly xml: string
 }
 
-/** New values by key; undefined deletes. */
+/** The new values by table key. An undefined value deletes its row. */
 type Rows = Map<string, Uint8Array | undefined>
 
 const levelCharacters = 12
@@ -38,7 +38,7 @@ export class DeadProperties {
     return [...this.#range(keyOf(place), 1)].length > 0
   }
 
-  /** Throws 507 at a limit. */
+  /** Replaces all properties of a resource. Throws 507 if that would exceed a limit. */
   async set(place: Path, properties: readonly DeadProperty[]): Promise<void> {
     if (properties.length === 0 && this.get(place).length === 0) return
     const value = properties.length > 0 ? Buffer.from(JSON.stringify(properties)) : undefined
@@ -52,7 +52,10 @@ export class DeadProperties {
     await this.#prepare(this.#deleting(place))()
   }
 
-  /** Checks the limits of a copy or move at once, and returns the function that writes it. Throws 507. */
+  /**
+   * Prepares to copy or move a resource's properties, and returns the function that writes the change. Throws 507
+   * before anything is written if the change would exceed a limit.
+   */
   prepareTransfer(from: Path, to: Path, how: { isDeep: boolean; removesSource: boolean }): () => Promise<void> {
     const [source, target] = [keyOf(from), keyOf(to)]
     const rows: Rows = new Map([...this.#deleting(to), ...(how.removesSource ? this.#deleting(from) : [])])

@@ -40,7 +40,7 @@ export async function get(call: DavCall): Promise<void> {
   if (call.request.method === 'HEAD' || length === 0) return call.end(status, headers)
   let sentBytes = 0
   for await (const bytes of call.services.served.read(resource.folder, cid, { offset, length, signal })) {
-    // The headers wait for the first bytes, so that unavailable content gets an error status.
+    // Send the headers only with the first bytes, so that unavailable content can still get an error status.
     if (!response.headersSent) response.writeHead(status, headers)
     sentBytes += bytes.length
     await call.write(bytes)

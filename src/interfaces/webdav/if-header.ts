@@ -30,7 +30,7 @@ export function parseIf(header: string): ConditionList[] {
   do {
     const tag = take(/^<([^<>]+)>/)
     const previous = lists.at(-1)
-    // Either all lists have a resource tag, or none has.
+    // A list may name a resource only if the first list does. A list that names none inherits the previous one's.
     if (!take(/^\(/) || (tag && previous && !previous.url)) throw malformed()
     const conditions: Condition[] = []
     do {

@@ -4,14 +4,15 @@ const KiB = 1024
 export const davLimits = {
   /** Real request bodies have a few hundred bytes. */
   xml: { bytesMax: 64 * KiB, depthMax: 32, elementsMax: 1_000 },
-  /** A namespace is declared once in a request, but repeated for each element in the answer. */
+  /** Bounds the size of a response, which repeats for each element a namespace that the request declares only once. */
   namespaceCharactersMax: 512,
-  /** Each condition of an If header may cost a look-up. */
+  /** The most conditions in one If header. Each may require looking up a resource. */
   conditionsMax: 128,
-  /** The total size of the client-set ("dead") properties of one resource, and of one folder. */
+  /** The maximum total size of one resource's client-set ("dead") properties. */
   propertyBytesMax: 16 * KiB,
+  /** The maximum total size of the dead properties in one folder. */
   folderPropertyBytesMax: 32 * KiB * KiB,
-  /** Levels of a path with dead properties: each takes 12 bytes of a table key. */
+  /** The maximum depth of a path that has dead properties. Each level takes 12 bytes of its table key. */
   propertyLevelsMax: 64,
   locksMax: 10_000,
   locksOfKeyMax: 1_000,
@@ -19,7 +20,7 @@ export const davLimits = {
   lockOwnerBytesMax: 2 * KiB,
   /** The longest lock timeout, and so the longest that a crashed client can block others. */
   lockSecondsMax: 3_600,
-  /** Files and directories of one COPY or MOVE, whose plan is held in memory. */
+  /** The most files and directories in one COPY or MOVE, because the list of them is held in memory. */
   transferItemsMax: 100_000,
   /** Entries written in one change when copying to another folder. Each file holds a lease until that change. */
   transferBatchItems: 200,

@@ -32,7 +32,7 @@ export async function lock(call: DavCall): Promise<void> {
     }
     return [granted, !entry]
   })
-  // The client has gone without the token, so nobody could release the lock.
+  // Release the lock if the client has disconnected: it never got the token, so it could not unlock.
   if (call.signal.aborted) return locks.release(granted)
   call.response.setHeader('lock-token', `<${granted.token}>`)
   sendLock(call, isNew ? 201 : 200, granted)

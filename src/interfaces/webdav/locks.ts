@@ -54,7 +54,7 @@ export class DavLocks {
     }
   }
 
-  /** Throws 423 for a conflict, and 507 at a limit. */
+  /** Throws 423 if the lock conflicts with an existing one, and 507 if there are too many locks. */
   acquire(request: LockRequest, seconds: number): Lock {
     const { place, keyId, isDeep, isExclusive } = request
     const overlapping = [...this.covering(place), ...(isDeep ? this.#within(place) : [])]

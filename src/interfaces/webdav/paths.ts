@@ -18,7 +18,7 @@ export function parsePath(url: string): Path {
 function decodeName(segment: string): string {
   let name: string
   try {
-    // Some clients leave UTF-8 unescaped in headers, which Node.js reads as Latin-1.
+    // Escape non-ASCII bytes first. Some clients send raw UTF-8 in headers, which Node.js reads as Latin-1.
     name = decodeURIComponent(segment.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`))
   } catch {
     throw new Refusal(400, 'a path must be percent-encoded UTF-8')
@@ -28,7 +28,10 @@ function decodeName(segment: string): string {
   return name
 }
 
-/** True for a path, and for a URL with one of these hosts. Behind a proxy the scheme may differ. */
+/**
+ * True if `url` is an absolute path or has one of these hosts. The scheme and the ports 80 and 443 are ignored, because
+ * a proxy may change them.
+ */
 export function isOnServer(url: string, hosts: readonly (string | undefined)[]): boolean {
   const plain = (host: string): string => host.toLowerCase().replace(/^.*@|:(80|443)$/g, '')
   const host = absoluteUrl.exec(url)?.[1]

@@ -36,7 +36,7 @@ const live = new Map<string, (resource: Described) => Content>([
   ['getcontenttype', ({ path, isCollection }) => (isCollection ? undefined : mediaTypeOf(path.at(-1)!))],
   ['getetag', ({ entry }) => entry && etagOf(entry)],
   ['getlastmodified', ({ entry }) => entry && modifiedOf(entry).toUTCString()],
-  // Folders keep no creation time, and Windows shows nonsense without one.
+  // Use the modification time: folders store no creation time, and Windows shows nonsense if it gets none.
   ['creationdate', ({ entry }) => entry && modifiedOf(entry).toISOString().replace('.000', '')],
   ['supportedlock', ({ path }) => (path.length > 0 ? supportedLock : '')],
   ['lockdiscovery', ({ activeLocks = [] }) => activeLocks],

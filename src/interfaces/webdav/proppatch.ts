@@ -63,10 +63,11 @@ async function apply(call: DavCall, resource: Resource, instructions: readonly I
     await properties.set(placeOf(resource), dead)
   } catch (error) {
     if (!(error instanceof Refusal)) throw error
-    // Report success if only Windows properties failed: Windows sets them on every file, and would fail the whole copy.
+    // If the request has only Windows properties, drop them and report success. Windows sets them on every file that it
+    // copies, and an error would fail the whole copy.
     if (instructions.some(({ property }) => property.namespace !== windowsNamespace)) return 507
   }
-  // Directories have no time of their own.
+  // Ignore a modification time for a directory, because folders store one only for files.
   if (mtimeMs !== undefined && item.type === 'file')
     await resource.folder.state.put([{ names: resource.names, item: { ...item, mtimeMs } }], { signal: call.signal })
   return 200

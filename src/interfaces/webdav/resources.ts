@@ -73,7 +73,7 @@ export function httpDate(atMs: number): Date {
   return new Date(Math.min(Math.floor(atMs / 1000) * 1000, lastMs))
 }
 
-/** Milliseconds of a time given in seconds since 1970 or as an HTTP date. */
+/** Parses seconds since 1970, or an HTTP date, into milliseconds. Undefined if invalid or after `lastMs`. */
 export function parseTime(text: string): number | undefined {
   const atMs = /^-?\d+(\.\d+)?$/.test(text) ? Math.round(Number(text) * 1000) : Date.parse(text)
   return atMs <= lastMs ? fileTimeOf(atMs) : undefined
@@ -95,13 +95,16 @@ export function requireBelowTop({ names }: Resource): void {
     throw new Refusal(403, "a folder cannot be moved, replaced or removed through WebDAV; see 'potluck folder'")
 }
 
-/** The change that makes an implicit parent directory explicit. Otherwise it would vanish with its last entry. */
+/**
+ * If the resource's parent directory is only implied by the paths below it, returns the change that gives it an entry
+ * of its own. Without that, removing its last child would remove the directory too.
+ */
 export function keepingParent({ names, parent }: Resource): Put[] {
   const isImplicit = names.length > 1 && parent?.item.type === 'folder' && parent.entries.length === 0
   return isImplicit ? [{ names: names.slice(0, -1), item: directoryItem, before: null }] : []
 }
 
-/** Deletes a file or a directory as `folder delete` does: all of it stays as versions. */
+/** Deletes a file or a directory as `folder delete` does: the deleted files are kept as earlier versions. */
 export async function remove(resource: Resource, signal: AbortSignal): Promise<void> {
   const { folder, names, entry } = resource
   const isDirectory = entry?.item.type === 'folder'

@@ -54,7 +54,10 @@ const everyAnswer = new Map([
   ['cache-control', 'private, no-cache'],
 ])
 
-/** Empty files that are simulated at a volume's root, so that macOS does not download all files to index or preview. */
+/**
+ * The server pretends to macOS that these empty files exist in the root and at the top of each folder. They stop it
+ * from downloading every file to index or preview it.
+ */
 const finderMarkers = new Set(['.metadata_never_index', '.ql_disablethumbnails'])
 
 /** Throws CONFIG_INVALID and API_FAILED. */
@@ -91,7 +94,7 @@ export function openWebdav(
       if (refusal.status === 500) log.warn(`WebDAV ${request.method} failed: ${refusal.message}`)
       refuse(response, refusal)
     } finally {
-      // Many clients read the answer only after they have sent all of the body.
+      // Discard the rest of the body, because many clients read the response only after they have sent all of it.
       dropBody(request)
     }
   }
@@ -101,10 +104,10 @@ export function openWebdav(
 
 async function authenticate(peer: LocalPeer, logins: FailedLogins, request: IncomingMessage): Promise<Grant> {
   const encoded = /^basic +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1]
-  // Clients ask without credentials first, which is not a failed login.
+  // Do not count this as a failed login: clients normally send their first request without credentials.
   if (encoded === undefined) throw unauthorized()
   const credentials = Buffer.from(encoded, 'base64').toString()
-  // The name of a key may contain a colon, and its secret cannot.
+  // Split at the last colon, because a key's name may contain one and its secret cannot.
   const colon = credentials.lastIndexOf(':')
   const [user, secret] = [credentials.slice(0, Math.max(0, colon)), credentials.slice(colon + 1)]
   const id = idOf(secret)

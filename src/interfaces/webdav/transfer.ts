@@ -177,7 +177,10 @@ function requireTarget({ call, overwrites }: Transfer, target: Resource): void {
   requireUnlocked(call, target, 'name')
 }
 
-/** Deletes the destination, unless a file replaces a file: that is one change, so readers always find one of them. */
+/**
+ * Deletes an existing destination. Does nothing if both the source and the destination are files: the caller then
+ * overwrites the destination in one change, so that readers never find it missing.
+ */
 async function clear(call: DavCall, source: Entry, target: Resource): Promise<void> {
   if (!target.entry || (source.item.type === 'file' && target.entry.item.type === 'file')) return
   await remove(target, call.signal)

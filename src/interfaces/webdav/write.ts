@@ -52,7 +52,7 @@ export function fileItem(call: DavCall, { entry }: Resource, content: Ingested, 
 }
 
 export async function store(call: DavCall, resource: Resource, item: Item): Promise<void> {
-  // An earlier file at this path leaves its properties behind if it was deleted outside WebDAV.
+  // Start a new resource without properties. A file deleted outside WebDAV may have left some at this path.
   if (!resource.entry) await call.services.properties.remove(placeOf(resource))
   await resource.folder.state.put([{ names: resource.names, item }], { signal: call.signal })
 }
@@ -75,7 +75,7 @@ async function* checkedBody(call: DavCall, availableBytes: number): AsyncGenerat
     hash?.update(bytes)
     yield bytes
   }
-  // Finder sends its body in chunks, and the size in this header.
+  // Finder uses chunked encoding, and declares the size in this header instead of Content-Length.
   if (Number(call.header('x-expected-entity-length') ?? sizeBytes) !== sizeBytes)
     throw new Refusal(400, 'the body does not have the size in X-Expected-Entity-Length')
   if (checksum && !hash?.digest().equals(checksum.digest))

@@ -76,7 +76,8 @@ async function compareFetch(
       cpuSeconds = 0,
     } = await fetcher.ask({ ...common, home: `${to}-home`, output: to, settleMs, serverPid: server.pid })
     cpu.values.push(cpuSeconds)
-    // Only the first run counts: each opens a new store, and the process still holds the memory of earlier runs.
+    // Record the peak memory of the first run only. Each run opens a new store in the same process, which still holds
+    // the memory of earlier runs.
     if (memory.values.length === 0) memory.values.push(peakRssBytes / 1e6)
     return seconds
   }

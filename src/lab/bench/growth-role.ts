@@ -34,7 +34,7 @@ export interface FolderSummary {
   isCopying: boolean
   files: number
   conflicts: number
-  /** Proven copies if the folder is safe, otherwise 0. */
+  /** The number of proven copies if the folder is safe, otherwise 0. */
   safeCopies: number
   lastScan: string | null
   why: string

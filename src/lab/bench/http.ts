@@ -1,5 +1,5 @@
 // Measures how fast a peer's gateway serves files over HTTP, compared with nginx on the same files. For a file on
-// another machine, it also compares the gateway's time to first byte with that of the API's `cat`.
+// another machine, it also compares the time to first byte through the gateway and through the API's `cat`.
 import { randomFillSync } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'

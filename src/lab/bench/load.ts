@@ -42,7 +42,7 @@ export async function openLoop(
       continue
     }
     const one = work().then(() => void tookMs.push(clock.monotonicMs() - dueMs))
-    // `Promise.all` below reports failures.
+    // Prevent an unhandled rejection. `Promise.all` below reports the failure.
     one.catch(() => {})
     all.push(one)
     if (all.length - tookMs.length > unansweredMax)

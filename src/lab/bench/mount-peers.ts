@@ -91,7 +91,10 @@ export async function megabytesOf({ programs }: Pair, field: 'VmHWM' | 'VmRSS'):
   return (kibibytes * 1024) / 1e6
 }
 
-/** The read-only pages of Node.js that `megabytesOf` counts twice, because the peer and its child share them. */
+/**
+ * The megabytes that `megabytesOf` counts twice: the read-only pages of the Node.js executable, which the peer shares
+ * with its child process. 0 if the peer has no child.
+ */
 export async function sharedMegabytesOf({ programs }: Pair): Promise<number> {
   const { pid } = programs[0]!
   const child = Number.parseInt(await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => ''), 10)

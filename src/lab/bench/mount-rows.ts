@@ -68,7 +68,10 @@ async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): P
   return [{ what, unit: 'MB', value: (after - before) / 1e6 }]
 }
 
-/** Times a sequential read. Verification is included, because a second read would not verify the timed bytes. */
+/**
+ * Times a sequential read. The time includes the comparison with the original, because comparing in a second pass would
+ * not verify the bytes that the timed read returned.
+ */
 async function read({ large, sizeBytes, signal }: Trial, mount: string): Promise<Measured[]> {
   return readRate(sizeBytes, await secondsOf(() => requireSame(large, join(mount, 'large'), signal)))
 }

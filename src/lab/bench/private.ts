@@ -1,6 +1,5 @@
-// Compares the cost of a private folder with that of a plain one: the time from sharing until a second machine has all
-// files, and the disk space on a reader and on a holder that does not open the folder. Each folder gets three new
-// processes.
+// Compares the costs of a private and a plain folder: the time from sharing until a second machine has all files, and
+// the disk space on a reader and on a holder that does not open the folder. Each folder gets three new processes.
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock } from '../../base/clock.ts'

@@ -11,7 +11,7 @@ import { SlowLink } from './slow-link.ts'
 
 /** The end-to-end round-trip time. Each of the two links to the relay contributes half. */
 const roundTripMs = 100
-/** How long, and how often, a peer is dialed after its relay has restarted. */
+/** How long to keep dialing a peer after its relay has restarted. */
 const recoveryMaxMs = 120_000
 const retryMs = 20
 
@@ -106,7 +106,8 @@ async function onLoopback({ directory, sizeBytes, signal }: BenchOptions): Promi
   await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   const direct = await dialer.ask({ do: 'transfer', ...toRelay, bytes: sizeBytes })
   await dialer.ask({ do: 'close' })
-  // The dialer does not listen and transfers at once. Otherwise the peers would upgrade to a direct connection.
+  // Reopen the dialer without a listen address, and start the transfer immediately. Otherwise the peers would upgrade
+  // to a direct connection and bypass the relay.
   await dialer.ask({ do: 'open', directory: at('dialer-hidden'), listen: [], bootstrap: [] })
   const relayed = await dialer.ask({ do: 'transfer', ...through, bytes: sizeBytes })
   const { relayedBytes = 0 } = await killed.ask({ do: 'relayed' })

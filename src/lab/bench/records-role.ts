@@ -26,7 +26,7 @@ import { answerParent } from './role.ts'
 export type Work = 'write' | 'swap' | 'create' | 'read' | 'news' | 'table' | 'echo'
 
 export type RecordsCommand =
-  /** Becomes a member; the secret is base64. */
+  /** Starts the member. `secret` is the cluster secret in base64. */
   | { do: 'open'; home: string; secret: string; bootstrap: string[]; zone: string; capacity: number }
   /** Waits until this number of members is alive and the ring has settled. */
   | { do: 'gather'; members: number }
@@ -35,7 +35,7 @@ export type RecordsCommand =
   | { do: 'watch' }
   /** Waits at most `waitMs` for `count` watch notifications. */
   | { do: 'watched'; count: number; waitMs: number }
-  /** Waits until a member is shown dead. */
+  /** Waits until this member considers `peer` dead. */
   | { do: 'notice'; peer: PeerId }
 
 export interface RecordsAnswer {

@@ -12,8 +12,9 @@ import { type BenchOptions, type BenchResult, type Figure, figure, figureBeside,
 import { Role } from './role.ts'
 
 export interface RepairOptions extends BenchOptions {
-  /** The number of pins. `pinnedBytes` is their total size. */
+  /** The number of pins. */
   pins: number
+  /** The total size of the pins. */
   pinnedBytes: number
   /** Each member's repair rate limit while reads are measured, in bytes per second. */
   budget: number
@@ -28,7 +29,10 @@ export interface RepairOptions extends BenchOptions {
 
 type MemberRole = Role<RepairCommand, RepairAnswer>
 
-/** Each member's zone. `c` is killed first, and `a` and `b` take over its pins; then `d` takes over those of `e`. */
+/**
+ * Each member's zone. `c` is killed first, and `a` and `b` take over its pins. Then `e` is killed, and `d` takes over
+ * its pins.
+ */
 const zoneByName = { a: 'attic', b: 'attic', c: 'attic', d: 'cellar', e: 'cellar' } as const
 type Name = keyof typeof zoneByName
 const names = Object.keys(zoneByName) as Name[]

@@ -3,14 +3,14 @@
 /** @typedef {{ status: number, code?: string | undefined, message: string }} Failure `status` is 0 without an answer. */
 
 export const uploadLimits = {
-  /** A browser has six connections to the peer, and the page needs some for itself. */
+  /** A browser opens at most six connections to the peer, and the page needs some of them for its other requests. */
   parallelFiles: 3,
   /** The size of one upload request. It drops to `requestBytesMin` if a proxy refuses it. */
   requestBytes: 32 * 2 ** 20,
   requestBytesMin: 2 ** 20,
   /** After this many consecutive requests without progress, the request size is assumed to be too large. */
   vainWritesMax: 3,
-  /** Files that have been sent wait this long for others, so that they share one change of the folder. */
+  /** A sent file waits up to this long for others, so that they are all added to the folder in one change. */
   gatherMs: 3_000,
   /**
    * Sending pauses while this many sent files wait to be added to their folder: the peer keeps at most 1,000 unfinished
@@ -27,8 +27,8 @@ const temporary = ['STOPPING', 'NO_PEER', 'TIMED_OUT', 'CLIENT_GONE', 'CLOSED']
 const ofOneFile = ['NAME_INVALID', 'TARGET_EXISTS', 'REQUEST_INVALID', 'UNREADABLE', 'MISMATCH', 'UPLOAD_UNKNOWN']
 
 /**
- * `retry` after a pause, `skip` this file, or `stop` all uploads to the folder. `failures` is the number of failures
- * since the last progress.
+ * Decides how to handle a failure: `retry` after a pause, `skip` this file, or `stop` all uploads to the folder.
+ * `failures` is the number of failures since the last progress.
  * @param {Failure} failure
  * @param {number} failures
  */
@@ -44,7 +44,8 @@ export function reactionTo({ status, code }, failures) {
 export const pauseMs = (failures) => Math.min(5_000, 250 * 2 ** failures)
 
 /**
- * How long a request may show no progress. It grows, because a slow connection looks stalled while its buffers drain.
+ * How long a request may show no progress before it is aborted. The time grows with each earlier stall, because a slow
+ * connection looks stalled while its buffers drain.
  * @param {number} stalls
  */
 export const patienceMs = (stalls) => Math.min(120_000, 20_000 * (1 + stalls))

@@ -13,7 +13,7 @@ import { finish, transfer } from './requests.js'
 export class UploadQueue {
   files = 0
   bytes = 0
-  /** Bytes that the peer has, including content that it had before. `sentBytes` counts only bytes that were sent. */
+  /** How many bytes of these files the peer has. Unlike `sentBytes`, it includes content that the peer already had. */
   arrivedBytes = 0
   sentBytes = 0
   isConnected = true
@@ -154,7 +154,8 @@ export class UploadQueue {
    */
   #settle(upload, { placed, failed }, wasRepeated) {
     if (placed) {
-      // A retry reports `skipped` for a file that the first request added before its response was lost.
+      // If a request added the file but its response was lost, the retry reports `skipped`. So after a retry, count a
+      // skipped file as added if this page sent its content.
       const isOwn = wasRepeated && upload.wasSent && placed.outcome === 'skipped'
       this.placed.push({ ...placed, upload, outcome: isOwn ? 'added' : placed.outcome })
     } else if (

@@ -31,7 +31,8 @@ function throwUnreadable() {
 let requestBytes = uploadLimits.requestBytes
 
 /**
- * Sends what the peer lacks of a file. `onProgress` also says whether the bytes crossed the network. Throws a Failure.
+ * Sends the part of a file that the peer does not have yet. `onProgress` gets the offset reached, with `isSent` true
+ * while bytes are being sent and false when the peer reports its offset. Throws a Failure.
  * @param {Upload} upload
  * @param {Context & { onProgress: (offset: number, isSent: boolean) => void }} context
  */
@@ -72,7 +73,7 @@ export async function transfer(upload, context) {
  * @returns {Promise<never>}
  */
 async function explain(failure, body) {
-  // A browser reports a file that it cannot read as a network error.
+  // A browser reports an unreadable file as a network error. Read one byte to tell the two apart.
   if (failure.status === 0) await body.slice(0, 1).arrayBuffer().catch(throwUnreadable)
   if (failure.status !== 413 || body.size <= uploadLimits.requestBytesMin) throw failure
   requestBytes = uploadLimits.requestBytesMin

@@ -55,7 +55,7 @@ export function Deleted({ name, path, isReadOnly }) {
   `
 }
 
-/** The last change of each path, where that was a deletion. */
+/** Returns the deletions that are the latest change of their path. `changes` must be sorted newest first. */
 function goneOf(changes) {
   const seen = new Set()
   return changes.filter(({ path, change }) => !seen.has(path) && seen.add(path) && change === 'deleted')

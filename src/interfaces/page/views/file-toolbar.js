@@ -62,7 +62,7 @@ export function SelectionActions({ actions, ...selection }) {
   `
 }
 
-/** The total length of the file names in one download URL. By default, nginx limits a URL to 8 KB. */
+/** The maximum total length of the file names in one download URL. By default, nginx limits a URL to 8 KB. */
 const namesLengthMax = 6_000
 
 /** @param {Chosen} props */

@@ -128,7 +128,7 @@ function FolderStep({ next }) {
   const openCount = useLive((/** @type {{ folders?: unknown[] }} */ live) => live.folders?.length)
   /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').ListedFolder[]>>} */
   const { value: folders = [], isLoading, reload } = useAnswer('folder/ls')
-  // The folders of a cluster that was just joined arrive a moment later.
+  // Poll, because the folders of a cluster arrive only a moment after this machine has joined it.
   const now = useNow(2_000)
   useEffect(() => void (isLoading || reload()), [now, openCount])
   if (role === 'storage')

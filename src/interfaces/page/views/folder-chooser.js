@@ -30,7 +30,8 @@ function placeFor(path, name) {
 }
 
 /**
- * `attempt` runs an action. If that would download files from a cloud, `question` is the dialog to show instead.
+ * Asks before downloading files from a cloud. `attempt` runs an action with downloads forbidden. If the action needs
+ * them, `question` becomes a dialog that offers to run it again with downloads, and the caller must render it.
  * @param {() => void} onClose
  */
 function useDownloadConsent(onClose) {
@@ -104,7 +105,7 @@ export function ShareDialog({ onDone, onClose }) {
 }
 
 /**
- * `id` names a private folder, whose name may not be unique.
+ * If `id` is given, it identifies the folder, because a private folder's name may not be unique.
  * @param {Outcomes & { name: string, id?: string }} props
  */
 function OpenDialog({ name, id = name, onDone, onClose }) {

@@ -42,7 +42,8 @@ function Level({ above, ...tree }) {
   if (!entries) return html`<p class="quiet" role="status">Loading …</p>`
   const directories = entries.filter(({ type }) => type === 'folder').sort((a, b) => compareNames(a.name, b.name))
   const shown = directories.slice(0, rowsMax)
-  // A selection from the command line may name files, and paths that no longer exist.
+  // Also list the selected paths that are outside the directories shown. A selection made on the command line can name
+  // files, and paths that no longer exist.
   const others = selected.filter(
     (path) => path.startsWith(above) && !shown.some(({ name }) => `${path}/`.startsWith(`${above}${name}/`)),
   )

@@ -50,7 +50,7 @@ function Directory({ name, path, query, folder }) {
   const { listing, failure, pager } = useListing({ name, path, order: orderNamed(order), mark })
   useEffect(() => void (failure && pager.refreshSoon()), [now])
   if (failure?.code === 'FOLDER_UNKNOWN') return html`<${Missing} name=${name} />`
-  // A directory that existed only for its files disappears with the last of them.
+  // Show a missing directory as empty: one that was only implied by its files' paths disappears with its last file.
   const isGone = failure?.code === 'FOLDER_PATH_UNKNOWN'
   const isReadOnly = Boolean(device?.isReadOnly || listing?.readOnly || (!listing && !isGone))
   const isOwnTop = !device && path.length === 0
@@ -102,8 +102,8 @@ const markOf = ({ cid, files, size, changes: [last], conflicts, paused, keepMs }
   [cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 
 /**
- * The summary line below the heading. A folder that is not open gets a state badge too, or the first edit, which opens
- * the folder, would shift the buttons.
+ * The summary line below the heading. It has a state badge even while the folder is not open. Otherwise the first edit,
+ * which opens the folder, would add the badge and shift the buttons.
  */
 function Facts({ name, path, folder, listing, query }) {
   const device = useDevice()

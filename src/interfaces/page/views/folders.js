@@ -30,7 +30,8 @@ function AllFolders() {
   const elsewhere = useOtherFolders() ?? []
   const kindText = useKindText()
   const [dialog, show] = useState()
-  // A folder with a duplicate name and no directory appears in the second list, whose entries have IDs.
+  // Leave out a folder that has no directory here if `elsewhere` also lists its name. It is shown in that list, whose
+  // entries have IDs to tell folders with the same name apart.
   const open = all?.filter(({ name, path }) => path || !elsewhere.some((one) => one.name === name))
   if (!open) return html`<p class="quiet" role="status">Loading your folders …</p>`
   const mayAdd = !device && role !== 'storage'

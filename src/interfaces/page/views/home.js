@@ -45,7 +45,8 @@ function Summary() {
   const there = members.filter(({ state }) => state !== 'left')
   const hasOtherFolders = elsewhere ? elsewhere.length > 0 : there.length > 1
   const isEmpty = folders.length === 0 && status.store.pins === 0 && !status.replicas?.heldBytes
-  // A machine that has lost its catalog, or has not met its cluster, only looks empty.
+  // Do not welcome a machine as new if it reports that it is not safe. It may only look empty, because it has lost its
+  // catalog or has not reached its cluster yet.
   const isNew = role !== 'storage' && isEmpty && !hasOtherFolders && status.safety?.ok !== false
   return html`
     <${Safety} status=${status} members=${there} folders=${folders} isNew=${isNew} />

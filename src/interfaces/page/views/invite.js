@@ -1,5 +1,5 @@
-// Adding a machine: an invite to copy or scan, and its options. The first invite is created at once. Changed options
-// need a click, because they may turn on roles for the cluster.
+// Adding a machine: an invite to copy or scan, and its options. The first invite is created at once. After a change of
+// options, the next one is created only on a click, because creating it may turn on roles for the cluster.
 
 import { html } from 'htm/preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -26,7 +26,8 @@ const expiries = ['1 hour', '2 days', '30 days']
 /** @typedef {{ role: string, expiry: string, once: boolean, zone: string, folders: string[] }} Terms */
 
 /**
- * An invite that grants folders must expire, and admit only one machine.
+ * Adjusts the chosen terms: a storage machine gets no folders, and an invite that grants folders must expire and admit
+ * only one machine.
  * @param {Terms} chosen
  * @returns {Terms}
  */

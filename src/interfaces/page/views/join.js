@@ -10,7 +10,10 @@ import { say } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
 
-/** Shorter input is not previewed: every ticket, and every invite with a rendezvous, is longer. */
+/**
+ * The invite is sent for a preview only if it has more characters than this. Every ticket does, and so does every
+ * invite with a rendezvous.
+ */
 const lineLeast = 100
 
 /** @param {{ onJoined: () => unknown, onTried?: () => void, isInUse?: boolean, children?: unknown }} props */

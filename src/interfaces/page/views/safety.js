@@ -39,7 +39,7 @@ function calmHeadline({ status: { safety }, members, folders, isNew }, hasNotes)
   if (!safety.ok || safety.copying) return { title: 'Your copies are not proven', source: safety }
   const advice = members.some(isAway) ? 'This counts the copies on machines that are offline.' : ''
   if (hasNotes) return { title: 'Your files are safe, with exceptions', advice }
-  // An empty folder has no copies to count.
+  // Leave out folders with 0 copies, so that an empty folder does not lower the minimum.
   const copies = folders.flatMap(({ replication }) => replication?.copiesWithAway || [])
   const where = copies.length > 0 ? ` on ${counted(Math.min(...copies), 'machine')}` : ''
   return { title: folders.length > 0 ? `Your files are safe${where}` : 'All stored data is safe', advice }

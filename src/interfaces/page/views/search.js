@@ -24,7 +24,7 @@ export function Search({ query }) {
     const controller = new AbortController()
     const { signal } = controller
     const cancel = after(pauseMs, () => {
-      // The address changes a moment before the next view replaces this one.
+      // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
       if (placeOf(location.hash).names[0] !== 'search') return
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
       ask('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))

@@ -69,7 +69,9 @@ const groups = [
   },
 ]
 
-/** Returns the keys and `row`, which renders one setting. Undefined until the settings are loaded. */
+/**
+ * Loads the settings. Returns their `keys` and the function `row`, which renders one setting; undefined while loading.
+ */
 function useSettings(onEdit) {
   const [settings, receiver] = useNewest()
   const reload = () => ask('settings').then(receiver(), sayWrong)

@@ -53,7 +53,10 @@ export function Viewer({ name, path, entries, entry, isReadOnly, onClose, childr
   `
 }
 
-/** The files before and after this one, whose previews are loaded ahead, and `step(1)` or `step(-1)` to go there. */
+/**
+ * Returns the `previous` and `next` files, and preloads their previews. `step(-1)` and `step(1)` open those files, as
+ * do the arrow keys.
+ */
 function useNeighbours({ name, path, entries, entry }) {
   const files = entries.filter(({ type }) => type !== 'folder')
   const at = files.findIndex((one) => one.name === entry.name)

@@ -107,7 +107,8 @@ async function measureEdits(name: string, cluster: Cluster, options: RowOptions)
     machines: machines.map((_, at) => median(edits.map((one) => values(one)[at]!))),
   })
   const kilobytes = (key: keyof Usage) => (one: Edit) => one.usages.map((usage) => usage[key] / 1e3)
-  // Every machine stores the edited block, which is content and not metadata.
+  // Every machine stores the edited block. Subtract its size from the growth of the store, so that only metadata
+  // counts.
   const contentBytes = Math.min(Math.max(options.fileBytes, editBytes), 1 << 20)
   return [
     of('read from files', 'kB', kilobytes('readBytes')),

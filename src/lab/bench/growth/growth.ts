@@ -27,11 +27,13 @@ const allScales = [1, 10, 100]
 
 export interface GrowthOptions
   extends Pick<RowOptions, 'directory' | 'edits' | 'conflicts' | 'isPrivate' | 'signal' | 'say'> {
-  /** The number of files at scale 100. `sizeBytes` is their total size. */
+  /** The number of files at scale 100. */
   files: number
+  /** The total size of the files at scale 100. */
   sizeBytes: number
-  /** The scenarios and the scales to run. Default: all. */
+  /** The scenarios to run. Default: all. */
   rows?: string[] | undefined
+  /** The scales to run. Default: all. */
   scales?: number[] | undefined
 }
 
@@ -45,7 +47,7 @@ export interface GrowthResult {
     unit: Measurement['unit']
     /** One value for each entry of `sizes`. */
     values: number[]
-    /** The value at the largest size divided by that at the smallest; null with a single size or a divisor of 0. */
+    /** The last of `values` divided by the first. Null if there is only one value, or if the first is 0. */
     ratio: number | null
     /** Per size, the value at each machine, starting with the machine that edits. */
     machines?: number[][]
@@ -65,7 +67,7 @@ export async function benchGrowth(options: GrowthOptions): Promise<GrowthResult>
         measured.set(one.what, [...(measured.get(one.what) ?? []), one])
         say(`${one.what}: ${show(one.value)} ${one.unit}`.trimEnd())
       }
-      // The processes have just been killed and may still be writing.
+      // Allow retries, because the processes have just been killed and may still be writing to the directory.
       await rm(directory, { recursive: true, force: true, maxRetries: 5 })
     }
   const figures = [...measured].map(([what, bySize]) => {

@@ -70,7 +70,7 @@ export class Machine implements Disposable {
         this.#peakBytes = Math.max(this.#peakBytes, this.#privateBytes())
         this.#sample()
       } catch {
-        // The process has ended, which the next command reports.
+        // The process has ended, so stop sampling. The next command will report the failure.
       }
     })
   }

@@ -85,7 +85,10 @@ export async function measureCollection(options: RowOptions): Promise<Measuremen
   ]
 }
 
-/** Repeats the measurement if an automatic collection deleted the garbage first. */
+/**
+ * Adds `path` without pinning it, and measures the garbage collection that deletes it. Tries up to five times, because
+ * an automatic collection may delete the garbage first.
+ */
 async function collectGarbage(machine: Machine, path: string): Promise<{ usage: Usage; freedBytes: number }> {
   for (let tries = 1; ; tries++) {
     await machine.ask({ do: 'gc' })

@@ -95,7 +95,8 @@ export async function syncthingName(command: string): Promise<string> {
  * Edits a generated configuration to listen only at `address` and contact no servers. Throws if a setting is absent.
  */
 export function isolatedConfig(generated: string, address: string): string {
-  // If the default port is taken, there are several addresses, one of them for relays.
+  // Reduce the listen addresses to one. If its default port is taken, Syncthing generates several, including one for
+  // relays.
   let config = generated.replace(/(<listenAddress>[^<]*<\/listenAddress>\s*)+/, '<listenAddress></listenAddress>')
   for (const [name, value] of Object.entries({ ...settings, listenAddress: address })) {
     if (!config.includes(`<${name}>`)) throw new Error(`this version of Syncthing has no setting ${name}`)
