@@ -100,6 +100,7 @@ export const accessOperations = {
     summary: "Get this machine's recovery key for a private folder",
     allows: 'manage',
     positional: byName,
+    options: { preview: optional(flag('do not record the key as printed; call again without this once it is stored')) },
     result: object({ name: text(), key: text('anyone who has this key and can reach a holder can read the folder') }),
   }),
   recover: operation({

@@ -92,8 +92,13 @@ function AccessDialog({ name, reader: { peerId, machine, access: before, member 
 /** @param {{ name: string, onClose: () => void, children?: unknown }} props */
 export function RecoveryKeyDialog({ name, onClose, children }) {
   /** @type {ReturnType<typeof useAnswer<{ key: string }>>} */
-  const { value, error } = useAnswer('folder/key', { name })
+  const { value, error } = useAnswer('folder/key', { name, preview: true })
   const [isStored, setStored] = useState(false)
+  const confirmStored = async () => {
+    // Without `preview`, the peer records the key as printed and stops warning that the folder cannot be recovered.
+    await ask('folder/key', { name })
+    onClose()
+  }
   const note = `Recovery key of the potluck folder ${name}\n\n${value?.key}\n`
   return html`
     <${Dialog} title=${`Keep the recovery key of ${name}`} onClose=${onClose}>
@@ -112,7 +117,7 @@ export function RecoveryKeyDialog({ name, onClose, children }) {
           </div>
           <${Option} label="I have stored the key somewhere else" checked=${isStored} onChange=${setStored} />
           <div class="buttons">
-            <button class="main" disabled=${!isStored} onClick=${onClose}>Done</button>
+            <${Act} class="main" disabled=${!isStored} run=${confirmStored}>Done<//>
             <a class="button" download="potluck recovery key.txt" href=${`data:text/plain;charset=utf-8,${encodeURIComponent(note)}`}>Save as a file</a>
           </div>`
       }

@@ -63,15 +63,16 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
       return await change(name, machine, readOnly ? 'read' : 'write', options)
     },
     revoke: (name, machine, options = {}) => change(name, machine, 'none', options),
-    key: (name, options = {}) =>
+    key: (name, { preview, ...options } = {}) =>
       operations.run(options, async (signal) => {
+        requireFlag('preview', preview)
         const folder = await needPrivate(deps, name, { signal })
         if (folder.access === 'none')
           throw new CoreError(
             'ROLE_REFUSED',
             `this machine can no longer read '${folder.name}', so its recovery key would not work; print the key on a machine that has access`,
           )
-        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: true }) }
+        return { name: folder.name, key: await ownRecoveryKey(needOnline(), folder.id, { isShown: !preview }) }
       }),
     recover: (key, path, { from, name, ...options } = { from: '' }) =>
       operations.run(options, (signal) => recover(deps, { key, path, from, name }, { ...options, signal })),
@@ -143,7 +144,7 @@ function machineNamed(
 async function recover(
   deps: AccessDeps,
   given: { key: string; path: string; from: string; name: string | undefined },
-  options: NonNullable<Parameters<PeerFolders['key']>[1]> & { atMs?: number | undefined },
+  options: Omit<NonNullable<Parameters<PeerFolders['recover']>[2]>, 'from' | 'name'>,
 ): ReturnType<PeerFolders['recover']> {
   if (options.atMs !== undefined) requireTime('atMs', options.atMs)
   const { needFolders, needOnline, environment, clock } = deps

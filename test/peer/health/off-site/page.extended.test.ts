@@ -46,3 +46,23 @@ test('Home names a folder without an off-site copy, and what would burn', { skip
     .waitFor()
   assert.deepEqual(errors, [])
 })
+
+test('a recovery key counts as printed only once the user confirms storing it', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  await using friend = await viewer.neighbour('friend', { role: 'storage' })
+  await friend.config('zone', 'cabin')
+  await viewer.peer.folders.create('docs')
+  await viewer.peer.folders.put('docs', 'a.txt', ReadableStream.from([Buffer.alloc(5000)]))
+  const severity = async () =>
+    (await viewer.peer.overview.risk('home')).findings.find(({ kind }) => kind === 'soleReader')?.severity
+  const { page } = await viewer.look()
+  await page.evaluate(() => location.assign('#/home/private/docs'))
+  await page.getByRole('button', { name: 'Make it private' }).click()
+  const stored = page.getByLabel('I have stored the key')
+  await stored.waitFor()
+  assert.equal(await severity(), 'loss')
+  await stored.check()
+  await page.getByRole('button', { name: 'Done' }).click()
+  await stored.waitFor({ state: 'detached' })
+  assert.equal(await severity(), 'access')
+})
