@@ -115,7 +115,7 @@ function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'
   const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
   return [
     ...missing.slice(0, most).map(({ message }) => message),
-    ...(missing.length > most ? ["more content has no off-site copy: see 'potluck status --verbose'"] : []),
+    ...(missing.length > most ? ["more content has no up-to-date off-site copy: see 'potluck status --verbose'"] : []),
     ...(offSite?.warnings.map(({ message, mend }) => `${message}; ${mend}`) ?? []),
   ].map(oneLine)
 }

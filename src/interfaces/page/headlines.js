@@ -63,7 +63,10 @@ const findingWords = (folder) => ({
   copying: [`Syncing ${folder}`, keepOn],
   awaited: ['New files have only one copy for now', whenOnline],
   pinsCopying: ['Making copies', keepOn],
-  offSitePending: [`No off-site copy of ${folder} yet`, 'The machine in the other house must be online to get it.'],
+  offSitePending: [
+    `No up-to-date off-site copy of ${folder} yet`,
+    'The machine in the other house must be online to get it.',
+  ],
   revoked: [`This machine has lost its access to ${folder}`, 'Changes made here stay on this disk.'],
   versions: [`Some earlier versions in ${folder} cannot be read`, ''],
   paused: [`Syncing of ${folder} is paused`, 'Changes made here get no copies meanwhile.'],

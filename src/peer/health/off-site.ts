@@ -46,7 +46,7 @@ export function offSiteOf(facts: SiteFacts): OffSiteFacts | undefined {
 }
 
 /** True if the missing copy will be made automatically, now or when a machine returns. */
-export const isTemporary = ({ cause }: OffSiteLack): boolean => cause === 'copying' || cause === 'away'
+export const isTemporary = ({ cause }: Pick<OffSiteLack, 'cause'>): boolean => cause === 'copying' || cause === 'away'
 
 function lackOf(
   { name, set = '', isNamesake, isFolder, isPrivate, count, cause: found }: SiteFacts['onOne'][number],
@@ -71,8 +71,10 @@ function lackOf(
     except.length > 0
       ? "or, if the folder needs no off-site copy, add its name to those in the setting 'offsite.except', with commas between them"
       : `or, if the folder needs no off-site copy, run 'potluck config offsite.except ${word}'`
+  // A temporary lack may concern only the latest change.
+  const copy = isTemporary({ cause }) ? 'up-to-date off-site copy' : 'off-site copy'
   // For `excluded`, do not say "no off-site copy": the only zone with copies may be the off-site one.
-  const lack = cause === 'excluded' ? 'no copy in a second zone' : 'no off-site copy'
+  const lack = cause === 'excluded' ? 'no copy in a second zone' : `no ${copy}`
   const message = `${subject} ${lack}${cause === 'copying' && !isExcepted ? ' yet' : ''}: ${why}`
   return {
     ...(name !== undefined && { folder: name }),

@@ -52,10 +52,11 @@ function Lack({ folder, kind, count, cause, accepted }) {
   const { isAdmin, isPrivate } = useViewer()
   if (cause === 'plain' && isPrivate(folder))
     return html`<p class="wraps">A second, unencrypted <a href=${to('folders')}>folder</a> named ${folder} has no off-site copy.</p>`
+  const lack = cause === 'away' || cause === 'copying' ? 'no up-to-date off-site copy' : 'no off-site copy'
   const mayConvert = isAdmin && cause === 'plain' && folder !== undefined && !accepted
   return html`
     <p class="wraps">
-      ${folder === undefined ? counted(count, kind) : `The folder ${folder}`} ${count > 1 ? 'have' : 'has'} no off-site copy.
+      ${folder === undefined ? counted(count, kind) : `The folder ${folder}`} ${count > 1 ? 'have' : 'has'} ${lack}.
       ${' '}<span class="quiet">${reasons[cause]}</span>
       ${mayConvert && html` <a href=${to('home', 'private', folder)}>Make it private</a>, or list it in the <a href=${to('settings')}>settings</a> as needing none.`}
     </p>

@@ -76,7 +76,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
     const more = findings.reduce((sum, one) => sum + ('lack' in one && one.lack !== lack ? one.lack.count : 0), 0)
     return more === 0
       ? lack.message
-      : `${lack.message}; ${more} more ${more === 1 ? 'folder or pin has' : 'folders or pins have'} no off-site copy either`
+      : `${lack.message}; ${more} more ${more === 1 ? 'folder or pin has' : 'folders or pins have'} no up-to-date off-site copy`
   },
   hidden: () => 'so many machines are offline that the copies of some pins and folders cannot be checked',
   doubt: ({ doubt }) => doubts[doubt],

@@ -129,3 +129,8 @@ test('a missing off-site copy is a problem after a day, hides private names in a
   assert.equal(lacksWith([lack], factsOf([], { waiting: { doubt: 'silence' } }), patience).length, 1)
   assert.deepEqual(lacksWith([lack], factsOf([]), patience), [])
 })
+
+test('a pending off-site copy is reported without denying that an earlier state has one', () => {
+  for (const cause of ['away', 'copying'])
+    assert.match(safetyOf(factsOf([diary(cause)])).message, /diary has no up-to-date off-site copy/)
+})
