@@ -9,4 +9,4 @@ export const addBeforeCollecting = "add or fetch them again before you run 'potl
 export const findRoomForPin =
   "run 'potluck doctor' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need"
 
-export const removeAllPins = "'potluck pin rm' removes all of these pins"
+export const removeAllPins = "'potluck pin rm REF' removes all of these pins"

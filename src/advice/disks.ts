@@ -24,6 +24,6 @@ export const makeRoom = "see 'potluck disk ls'; 'potluck gc' or 'potluck disk ad
 export const freeSpace = "free some space ('potluck gc' may help) and try again"
 
 export const moveHome =
-  "put potluck's whole home directory on an ordinary disk, and add this file system with 'potluck disk add'"
+  "put potluck's whole home directory on an ordinary disk, and add this file system with 'potluck disk add PATH'"
 
 export const seeStates = "see 'potluck disk ls'"

@@ -4,7 +4,8 @@ export const checkProvider = "Is the peer that has it running and connected ('po
 
 export const seeDoctor = "'potluck doctor' says more"
 
-export const listen = "To accept direct connections, this peer needs an address to listen on ('potluck start --listen')"
+export const listen =
+  "To accept direct connections, this peer needs an address to listen on ('potluck start --listen ADDRESS')"
 
 export function makeOneReachable(port: number): string {
   return `To connect across NAT routers, a private cluster needs one reachable machine: forward TCP port ${port} to one of its machines, or start a hub on a machine with an open port ('potluck invite --hub' prints its invite). 'potluck config rendezvous' explains a way without an open port`

@@ -50,7 +50,7 @@ export function startFounders(names: string | undefined): string {
 export const acceptLoss = "If they are gone for good, run 'potluck recover --accept-loss'"
 
 export function unblockRecovery({ couldRecoverAlone }: { couldRecoverAlone: boolean }): string {
-  return `start them, or run 'potluck forget' for each one that is lost${couldRecoverAlone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`
+  return `start them, or run 'potluck forget MACHINE' for each one that is lost${couldRecoverAlone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`
 }
 
 export function allowMinorityReads(folder: string): string {

@@ -5,28 +5,29 @@ export function acceptOrRevert(name: string): string {
   return `'potluck folder accept ${shellWord(name)}' shares the versions on this disk, 'potluck folder revert ${shellWord(name)}' makes this disk match the shared folder`
 }
 
-export const resume = "'potluck folder resume' continues it"
+export const resume = "'potluck folder resume NAME' continues it"
 
-export const resumeToWrite = "'potluck folder resume' resumes it"
+export const resumeToWrite = "'potluck folder resume NAME' resumes it"
 
-export const closeInstead = "'potluck folder close' stops synchronizing the whole folder on this machine"
+export const closeInstead = "'potluck folder close NAME' stops synchronizing the whole folder on this machine"
 
-export const shortenName = "shorten it on another machine, or with 'potluck folder mv'"
+export const shortenName = "shorten it on another machine, or with 'potluck folder mv NAME FROM TO'"
 
-export const revertThere = "'potluck folder revert' there undoes that"
+export const revertThere = "'potluck folder revert NAME' there undoes that"
 
 export const relocateOrRestore =
-  "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore' brings it back"
+  "If it was moved, give its new path with 'potluck folder set NAME --path DIR'. If it was deleted by mistake, 'potluck folder restore NAME' brings it back"
 
 export const untilHolderDecides =
-  "until 'potluck folder accept' or 'revert' is run on the machine where the file is held"
+  "until 'potluck folder accept NAME' or 'potluck folder revert NAME' is run on the machine where the file is held"
 
-export const untilYouDecide = "until you run 'potluck folder accept' or 'revert'"
+export const untilYouDecide = "until you run 'potluck folder accept NAME' or 'potluck folder revert NAME'"
 
-export const moveOrSelect = "move it, or add it with 'potluck folder select'"
+export const moveOrSelect =
+  "move it, or add it with 'potluck folder select NAME SUBPATH...' (list the selected paths too)"
 
 export function selectOrMoveBack(path: string): string {
-  return `add '${path}' with 'potluck folder select', or move them back`
+  return `add '${path}' with 'potluck folder select NAME SUBPATH...' (list the selected paths too), or move them back`
 }
 
-export const whereToFixRules = "on that machine, or with 'potluck folder put'"
+export const whereToFixRules = "on that machine, or with 'potluck folder put NAME SOURCE FILE'"

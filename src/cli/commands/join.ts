@@ -33,7 +33,9 @@ export const registerJoin: Register = (parent) =>
       await using peer = await context.anyPeer('join')
       if (hasRendezvous) await agreeToRendezvous({ peer, output, signal }, line)
       const joined = await peer.join(line, { signal })
-      const next = joined.connected ? 'this peer is now in the cluster' : "'potluck start' will connect to it"
+      const next = joined.connected
+        ? 'this peer is now in the cluster'
+        : "'potluck start' will connect this peer to the cluster"
       await output.result(joined, await context.adaptAdvice(`joined; ${next}`))
       if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.command)
     },

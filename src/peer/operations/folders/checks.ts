@@ -100,7 +100,7 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
   'syncthing rules':
     "Syncthing's ignore rules apply on this machine, and matching files are neither shared nor received; rename this file to turn the rules off",
   'left behind':
-    'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; move or delete it',
+    'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; add an ignore rule for the new path before you move it, or it will be shared',
   'ignored before':
     "it is not shared, because a rule ignored it before its directory was moved; update that rule, or add '!' and this path to .potluckignore to share it",
   evicted:
