@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { Program } from '../twins/program.ts'
 import { until } from '../twins/until.ts'
@@ -33,6 +34,8 @@ test('paths become links that follow a shared folder and survive a crash', async
   await anna.end('SIGKILL')
   const again = await program.start('anna', ...gateway)
   const listed = (await again.run('link', 'ls')).lines.map(({ url }) => String(url))
+  const piped = await text(program.spawn(['--home', again.home, 'link', 'ls']).stdout!)
+  assert.match(piped, / {2}'photos\/2026' as it is at any time, opens on this machine alone(,|$)/m)
   const secretOf = (url: unknown) => String(url).split('/').at(-1)
   assert.deepEqual(listed.map(secretOf).sort(), [folder, file].map((link) => secretOf(link?.url)).sort())
   const url = listed.find((one) => secretOf(one) === secretOf(file?.url))!

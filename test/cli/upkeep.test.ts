@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { Program } from '../twins/program.ts'
 
-test('one block and one problem are counted in the singular', async () => {
+test('result lines keep the plural for a count of one, because scripts parse them', async () => {
   await using program = await Program.open()
   const home = program.path('home')
   const printed = async (command: string) => {
@@ -16,9 +16,9 @@ test('one block and one problem are counted in the singular', async () => {
     return stdout + stderr
   }
   await program.run(home, ['add', '--no-pin', '-'], Buffer.from('garbage'))
-  assert.match(await printed('gc'), / in 1 block; 0 blocks kept$/m)
+  assert.match(await printed('gc'), / in 1 blocks; 0 blocks kept$/m)
   await program.run(home, ['add', '--no-pin', '-'], Buffer.alloc(200_000, 1))
   for (const entry of await readdir(join(home, 'blocks'), { recursive: true, withFileTypes: true }))
     if (entry.isFile()) await writeFile(join(entry.parentPath, entry.name), Buffer.alloc(200_000, 2))
-  assert.match(await printed('verify'), /^1 block, .*: 1 problem\n.*1 block is damaged or missing/s)
+  assert.match(await printed('verify'), /^1 blocks, .*: 1 problems\n.*1 block is damaged or missing/s)
 })

@@ -7,7 +7,7 @@ import { systemRandom } from '../../base/random.ts'
 import { carRoots } from '../../content/files/read/car.ts'
 import { writeWhole } from '../../content/files/write/temporary.ts'
 import { lastName } from '../../core/ref.ts'
-import { counted, formatSize } from '../../core/units.ts'
+import { formatSize } from '../../core/units.ts'
 import type { Context } from '../context.ts'
 import { define, onAnyPeer, type Register } from '../define.ts'
 import { sourceAt } from '../source.ts'
@@ -44,10 +44,7 @@ export const registerCar: Register = (parent) => {
           signal,
           onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
         })) {
-          await output.result(
-            imported,
-            `${imported.cid}  ${counted(imported.blocks, 'block')}, ${formatSize(imported.bytes)}`,
-          )
+          await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
           if (imported.note) output.say(imported.note)
         }
       }

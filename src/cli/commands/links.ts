@@ -130,8 +130,8 @@ async function refOfPath(
 }
 
 const whom = {
-  machine: 'only on this machine',
-  home: 'on the local network',
+  machine: 'on this machine alone',
+  home: 'in this home network',
   everybody: 'for everybody',
 }
 
@@ -142,9 +142,10 @@ function timeOf(iso: string): string {
 function shows({ ref, follows, upload }: LinkInfo): string {
   if (upload?.closed) return `receives nothing: the folder of '${ref}' has been removed or made private`
   if (upload) return `receives files into '${ref}' (${formatSize(upload.size)} of ${givenSize(upload.maxSize)} so far)`
-  return follows ? `'${ref}', including later changes` : `'${ref}'`
+  return follows ? `'${ref}' as it is at any time` : `'${ref}'`
 }
 
+/** A row of `link ls`. Scripts parse it, so its words and commas must not change. */
 function line(link: LinkInfo): string {
   const { url, opens, expires, password } = link
   const facts = [

@@ -18,10 +18,7 @@ export const registerUpkeep: Register = (parent) => {
     action: onReadingPeer('gc', async ({ peer, output, signal }) => {
       const collected = await peer.gc({ signal, onProgress: output.progress })
       const { blocks, bytes, kept, incomplete } = collected
-      await output.result(
-        collected,
-        `freed ${formatSize(bytes)} in ${counted(blocks, 'block')}; ${counted(kept, 'block')} kept`,
-      )
+      await output.result(collected, `freed ${formatSize(bytes)} in ${blocks} blocks; ${kept} blocks kept`)
       for (const cid of incomplete)
         output.say(`pinned ${cid} has missing blocks: 'potluck pin add ${cid}' fetches them`)
     }),
@@ -35,10 +32,7 @@ export const registerUpkeep: Register = (parent) => {
       if (isHomeMissing) throw new NodeError('HOME_INVALID', 'there is no store to verify')
       const verified = await peer.verify({ signal, onProgress: output.progress })
       const { blocks, bytes, problems } = verified
-      await output.result(
-        verified,
-        `${counted(blocks, 'block')}, ${formatSize(bytes)}: ${counted(problems.length, 'problem')}`,
-      )
+      await output.result(verified, `${blocks} blocks, ${formatSize(bytes)}: ${problems.length} problems`)
       for (const { cid, problem } of problems) output.say(`${cid}: ${problem}`)
       if (problems.length > 0)
         throw new NodeError('VERIFY_FAILED', `${counted(problems.length, 'block is', 'blocks are')} damaged or missing`)
