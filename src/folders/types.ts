@@ -120,6 +120,8 @@ export interface FolderState {
   locateDirectories?(paths: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** The present paths of those directories that were moved, and whose old paths other directories have taken. */
   locateReplaced?(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>>
+  /** The old and present path of every directory that has been moved away from one of these paths. */
+  traceDirectories?(paths: readonly string[]): Promise<{ from: string; to: string }[]>
   /** Reads content from the store or from other machines. Throws what fetching throws. */
   readonly reader: BlockReader
   /** Fetches all blocks of content that is not here. Throws what fetching throws. */
@@ -357,6 +359,8 @@ export interface FolderDisk extends AsyncDisposable {
 }
 
 export interface EditOptions extends Abortable {
+  /** True for a stored path that the editing disk has yet to write. It then follows a directory that the edits replace. */
+  isUnwritten?: ((path: string) => boolean) | undefined
   /** A `BlockWriter` that still buffers content of the edits. It is flushed with the new state, if there is one. */
   unflushed?: BlockWriter | undefined
 }

@@ -35,6 +35,10 @@ export class MovedPaths {
     return this.#byPath.keys()
   }
 
+  get all(): MovedPath[] {
+    return [...this.#byPath.values()].flat()
+  }
+
   /** True for a listed path and for anything below one. */
   has(path: string): boolean {
     if (this.#byPath.size === 0) return false
@@ -63,7 +67,7 @@ export class MovedPaths {
   /** Adds paths, drops those that fail `stays`, and saves the list. False if nothing was added or dropped. */
   update(added: readonly MovedPath[], stays: (one: MovedPath) => boolean = () => true): Promise<boolean> {
     return this.#turns.run(async () => {
-      const all = [...this.#byPath.values()].flat()
+      const { all } = this
       const kept = all.filter(stays)
       if (added.length === 0 && kept.length === all.length) return false
       const next = [...new Map([...kept, ...added].map((one) => [`${one.path}\0${one.origin}`, one])).values()]

@@ -30,6 +30,21 @@ export async function locateDirectories(
   )
 }
 
+/** The old and present path of every directory that has been moved away from one of `paths`, as far as the history goes. */
+export async function traceDirectories(
+  nodes: Nodes,
+  top: Directory | undefined,
+  paths: readonly string[],
+): Promise<{ from: string; to: string }[]> {
+  const departures = [...(await rowsAt(nodes, top, new Set(paths)))].flatMap(([path, row]) =>
+    row.past.flatMap((version) => {
+      const departure = version.item.type === 'folder' && departureOf(row, version)
+      return departure ? [{ path, ...departure }] : []
+    }),
+  )
+  return Array.from(await destinationsOf(nodes, top, departures), ([from, to]) => ({ from: from.path, to: to.path }))
+}
+
 /** The path after the move of itself or its nearest moved ancestor; undefined if there is none. Pure. */
 export function movedPath(path: string, targetOf: (path: string) => string | undefined): string | undefined {
   for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {

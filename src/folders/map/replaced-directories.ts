@@ -3,6 +3,7 @@
 // machine that still had the moved directory at the old path.
 import type { Edit, TaggedPath } from '../types.ts'
 import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
+import { withAncestors } from './moved-directories.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded } from './renames.ts'
@@ -116,6 +117,42 @@ export async function replacedBefore(
     const isNew = ({ dot }: Entry): boolean => !hasSeen(before.vector, dot)
     for (const [path, { live }] of await rowsAt(nodes, after.top, paths)) added.set(path, live.filter(isNew))
     replaced.push({ ...departure, added })
+  }
+  return replaced
+}
+
+/**
+ * Finds the entries that had reached the state `before`, but not the disk, in directories which `edits` move and
+ * replace. They belong to the moved directory, since it was the only one at its path in that state.
+ */
+export async function replacedByEdits(
+  nodes: Nodes,
+  { before, after }: { before: State; after: State },
+  edits: readonly Edit[],
+  isUnwritten: (path: string) => boolean,
+): Promise<Replaced[]> {
+  const directories = edits.flatMap(({ path, before: tag, isDistinct }) => (isDistinct && tag ? [{ path, tag }] : []))
+  if (directories.length === 0) return []
+  const edited = withAncestors(edits.map(({ path }) => path))
+  const rows = await rowsAt(nodes, before.top, new Set(directories.map(({ path }) => path)))
+  const wasCurrent = ({ path, tag }: TaggedPath): boolean => {
+    const live = rows.get(path)?.live ?? []
+    return live.length > 0 && live.every(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
+  }
+  const replaced: Replaced[] = []
+  for (const departure of await departuresOf(nodes, after.top, directories.filter(wasCurrent))) {
+    const added: Replaced['added'] = new Map()
+    const search = async (above: string, directory: Directory | undefined): Promise<void> => {
+      for await (const some of nodes.groups(directory?.items ? directory.names : undefined))
+        for (const [name, { live, below }] of some) {
+          const path = `${above}/${name}`
+          if (edited.has(path) || !isUnwritten(path)) continue
+          if (live.length > 0) added.set(path, live)
+          await search(path, below)
+        }
+    }
+    await search(departure.path, rows.get(departure.path)!.below)
+    if (added.size > 0) replaced.push({ ...departure, added })
   }
   return replaced
 }

@@ -2,7 +2,7 @@
 // knowing of a rename. The moves are ordinary edits, so every version of potluck merges them, and two machines that
 // make the same move add the same content.
 import { folderLimits } from '../limits.ts'
-import type { Edit } from '../types.ts'
+import type { Edit, EditOptions } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
 import { type Author, editState, repeatsOf } from './edits.ts'
 import { hasSeen, isSameContent, isSameDot } from './entries.ts'
@@ -10,7 +10,7 @@ import { includes, joinStates } from './join.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
 import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded, successorOf } from './renames.ts'
-import { newPathsOf, type Replaced, replacedBefore, replacedIn } from './replaced-directories.ts'
+import { newPathsOf, type Replaced, replacedBefore, replacedByEdits, replacedIn } from './replaced-directories.ts'
 import { isShown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
@@ -40,11 +40,15 @@ export async function editAndFollow(
   deps: DirectoriesDeps,
   state: State,
   edits: readonly Edit[],
-  { author, mover }: { author: Author; mover: Mover },
+  { author, mover, isUnwritten }: { author: Author; mover: Mover } & Pick<EditOptions, 'isUnwritten'>,
 ): Promise<{ state: State; tags: (string | undefined)[] }> {
   const edited = await editState(deps, state, edits, author)
   if (!mover) return edited
-  const replaced = await replacedBefore(deps.nodes, { before: state, after: edited.state }, edits)
+  const states = { before: state, after: edited.state }
+  const replaced = [
+    ...(await replacedBefore(deps.nodes, states, edits)),
+    ...(isUnwritten ? await replacedByEdits(deps.nodes, states, edits, isUnwritten) : []),
+  ]
   const moved = await moveAdded(deps, edited.state, replaced, mover)
   return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
 }

@@ -20,7 +20,7 @@ import { decodeState, encodeState } from '../map/encoding.ts'
 import { unknownForgottenMs } from '../map/entries.ts'
 import { fetchTrees } from '../map/fetch.ts'
 import { emptyState, forgetVersions, joinStates, upgradeState } from '../map/join.ts'
-import { locateDirectories } from '../map/moved-directories.ts'
+import { locateDirectories, traceDirectories } from '../map/moved-directories.ts'
 import { longNamesIn, pathFault } from '../map/names.ts'
 import type { Nodes } from '../map/nodes.ts'
 import { storedLongNames } from '../map/paths.ts'
@@ -145,7 +145,7 @@ export class SharedState implements FolderState {
 
   edit(edits: readonly Edit[], options: EditOptions = {}): Promise<(string | undefined)[]> {
     return this.#change({ ...options, isSmallEdit: edits.length <= folderLimits.pushEditsMax }, async (deps) => {
-      const authors = { author: this.#writing(), mover: this.#mover }
+      const authors = { author: this.#writing(), mover: this.#mover, isUnwritten: options.isUnwritten }
       const { state, tags } = await editAndFollow(
         this.#withRules(deps, options),
         await this.#upgraded(deps, edits.length),
@@ -159,6 +159,10 @@ export class SharedState implements FolderState {
 
   locateDirectories(paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
     return locateDirectories(this.nodes, this.#state.top, paths)
+  }
+
+  traceDirectories(paths: readonly string[]): Promise<{ from: string; to: string }[]> {
+    return traceDirectories(this.nodes, this.#state.top, paths)
   }
 
   locateReplaced(directories: readonly TaggedPath[]): Promise<ReadonlyMap<string, string>> {

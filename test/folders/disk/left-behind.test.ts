@@ -1,7 +1,9 @@
 // A directory move by another machine neither shares an ignored file nor hides a shared one.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setRelocation } from '../../../src/folders/disk/index/closed-index.ts'
 import { MovedPaths } from '../../../src/folders/ignore/moved-paths.ts'
+import { StateLookup } from '../../../src/folders/state/lookup.ts'
 import { pair } from './pair.ts'
 
 const start = (t, rules = '/a/key') => pair(t, { '.potluckignore': rules, 'a/one': '1', 'b/two': '2' })
@@ -14,6 +16,10 @@ function rename(member, steps) {
 
 for (const [way, rounds, rule, path] of [
   ['a swap', [swap], '/b/key', 'a/key'],
+  ['a swap and a rename', [swap, ['b c']], '/c/key', 'a/key'],
+  ['a swap and two renames', [swap, ['b c'], ['c d/e']], '/d/e/key', 'a/key'],
+  ['a swap and a move of the new parent', [swap, ['b d/e'], ['d f']], '/f/e/key', 'a/key'],
+  ['a swap and a chain', [swap, ['b c', 'a b']], '/c/key', 'a/key'],
   ['a rename', [['a c']], '/c/key', 'c/key'],
   ['a rename and a later reuse of the path', [['a c'], ['b a']], '/c/key', 'a/key'],
 ])
@@ -79,6 +85,70 @@ test('a file stays ignored when its directory is moved again after its rule was 
   }
   assert.deepEqual([pathsOf(anna, 'secret'), pathsOf(ben, 'secret')], [['a/key'], []])
 })
+
+for (const [mover, isStopped] of [
+  ['ben', false],
+  ['anna', true],
+])
+  test(`a file stays ignored when ${mover} moves its target again (stopped: ${isStopped})`, async (t) => {
+    const world = await start(t, '/a/own/key')
+    const { anna, ben, rest, sync } = world
+    ben.shared = new StateLookup(ben.state, 'folder', { isComplete: true })
+    await ben.stop().then(() => ben.start())
+    ben.save('a/own/key', 'secret')
+    rename(anna, swap)
+    await sync()
+    if (isStopped) await ben.stop()
+    world[mover].rename('b', 'c')
+    await rest()
+    anna.save('.potluckignore', '/c/own/key')
+    await sync()
+    if (isStopped) await ben.start()
+    await sync()
+    assert.deepEqual([pathsOf(anna, 'secret'), pathsOf(ben, 'secret')], [[], ['a/own/key']])
+  })
+
+test('a file stays ignored when the history no longer has the later move', async (t) => {
+  const { anna, ben, sync } = await start(t)
+  ben.save('a/key', 'secret')
+  for (const steps of [swap, ['b c']]) {
+    rename(anna, steps)
+    await sync()
+  }
+  ben.state.traceDirectories = async () => []
+  anna.save('.potluckignore', '/c/key')
+  await sync()
+  assert.deepEqual(pathsOf(anna, 'secret'), [])
+})
+
+for (const way of ['deleted', 'moved'])
+  for (const place of ['the same directory', 'a copy'])
+    test(`the leftover of a ${way} directory is neither held nor shared after opening ${place}`, async (t) => {
+      const texts = { '.potluckignore': '/p/**/*.log\n/p/sub/lib/', 'p/one': '1', 'p/sub/two': '2', 'p/in/three': '3' }
+      const { anna, ben, files, clock, sync } = await pair(t, texts)
+      ben.shared = new StateLookup(ben.state, 'folder', { isComplete: true })
+      await ben.stop().then(() => ben.start())
+      const ignored = { 'p/a.log': 'a', 'p/in/b.log': 'b', 'p/sub/lib/code': 'c' }
+      for (const [path, text] of Object.entries(ignored)) ben.save(path, text)
+      if (way === 'deleted') files.delete('/anna/p')
+      else anna.rename('p', 'q')
+      for (let round = 0; round < 3; round++) await sync()
+      await ben.stop()
+      await clock.until(ben.disk.forget())
+      if (place === 'a copy') {
+        const { tree } = ben
+        files.delete('/ben')
+        for (const [path, text] of Object.entries(tree)) ben.save(path, text)
+        await ben.table.write([setRelocation('ben', { from: '/old', to: '/ben', way: 'copy', step: 'compare' })])
+      }
+      await ben.start()
+      await sync()
+      assert.deepEqual([ben.disk.status().held, files.statAt('/anna/p')], [undefined, undefined])
+      assert.deepEqual(ben.tree, { ...anna.tree, ...ignored })
+      ben.save('p/new', 'new')
+      await sync()
+      assert.equal(pathsOf(anna, 'new').length, 1)
+    })
 
 test('a path with two origins stays ignored while a rule matches either', async () => {
   const moved = new MovedPaths(undefined, async () => {})

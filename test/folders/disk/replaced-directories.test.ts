@@ -35,8 +35,13 @@ for (const [way, steps, places] of [
   ['renamed in a chain', ['b c', 'a b'], { a: 'b', b: 'c' }],
   ['moved into its replacement', ['a t', 't a/in'], { a: 'a/in', b: 'b' }],
 ])
-  for (const stopped of ['nobody', 'anna', 'ben'])
-    test(`files follow a directory that is ${way} while ${stopped} is stopped`, async (t) => {
+  for (const [stopped, hears] of [
+    ['nobody', false],
+    ['anna', false],
+    ['anna', true],
+    ['ben', true],
+  ])
+    test(`files follow a directory that is ${way} while ${stopped} is stopped (merges first: ${hears})`, async (t) => {
       const world = await start(t)
       const { anna, ben, rest, sync } = world
       await world[stopped]?.stop()
@@ -46,7 +51,7 @@ for (const [way, steps, places] of [
       const [own, secret] = places.b === 'c' ? [{}, {}] : [{ 'a/fresh': 'anna' }, { 'a/.env': 'anna' }]
       saveAll(anna, { ...own, ...secret })
       await rest()
-      if (stopped === 'ben') await ben.hear(anna)
+      if (hears) await world[stopped].hear(stopped === 'ben' ? anna : ben)
       await world[stopped]?.start()
       await sync()
       const moved = filesAt(places.b === 'b' ? { a: places.a } : places, added)
@@ -59,6 +64,20 @@ for (const [way, steps, places] of [
       assert.deepEqual(ben.tree, { ...all, ...filesAt(places, ignored), 'b/later': 'later' })
       assert.equal(anna.state.root, ben.state.root)
     })
+
+test('the replacement keeps its own files when additions arrive before the scan', async (t) => {
+  const { anna, ben, sync } = await start(t)
+  await anna.stop()
+  rename(anna, ['a old', 'old/both a/both', 'old/sub a/sub'])
+  anna.save('a/same', 'same')
+  saveAll(ben, { 'a/new': 'new', 'a/same': 'same', 'a/sub/new': 'inner' })
+  await sync()
+  await anna.start()
+  await sync()
+  const paths = Object.keys(anna.tree).filter((path) => /^(a|old)\//.test(path))
+  assert.deepEqual(paths.sort(), ['a/both', 'a/same', 'a/sub/new', 'a/sub/only-a', 'old/new', 'old/only-a'])
+  assert.deepEqual(ben.tree, anna.tree)
+})
 
 test('equal additions to swapped directories both remain', async (t) => {
   const { anna, ben, sync } = await start(t)

@@ -12,6 +12,7 @@ import { conflictName } from '../../map/conflict-names.ts'
 import { machineOf } from '../../map/entries.ts'
 import { parseTag } from '../../map/tags.ts'
 import type { Comparison, DiskOptions, HoldReason, PathVersion, SharedLookup } from '../../types.ts'
+import { isUnversioned } from '../apply/leftovers.ts'
 import { isUntouched } from '../decide.ts'
 import { type Inspected, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
@@ -96,7 +97,7 @@ export class Baseline {
     return this.#deps.table.get(pendingKey(this.#options.id))
   }
 
-  /** Compares a directory recursively. Returns true if everything in it is held or excluded. */
+  /** Compares a directory recursively. Returns true if everything in it is held, excluded or a leftover. */
   async #walk(directory: string, walk: Walk): Promise<boolean> {
     const { files, root, inspector, exclusions, index, held } = this.#deps
     // The scan reports directories that cannot be read.
@@ -121,7 +122,9 @@ export class Baseline {
       if (changes.length > 0) await index.write(changes)
     }
     if (this.#unsynced.delete(directory)) await files.sync(root.at(directory)).catch(() => {})
-    return names.every((name) => held.has(pathIn(directory, name)) || exclusions.has(pathIn(directory, name), false))
+    return names
+      .map((name) => pathIn(directory, name))
+      .every((path) => held.has(path) || exclusions.has(path, false) || isUnversioned(index.get(path)))
   }
 
   async #changesFor(
@@ -138,6 +141,10 @@ export class Baseline {
     const closed = last?.tag !== undefined && last.stat.kind === now.kind && walk.shared.hasSeen(last.tag) && last
     const hold = walk.isSameRoot || walk.relocation ? walk.closed.hold(path) : undefined
     if (hold) return [{ hold }, ...(closed ? [{ entry: closed }] : [])]
+    // A leftover (apply/leftovers.ts) remains one. Moving the folder may have changed its fingerprint.
+    const wasLeftover = now.kind === 'folder' && (walk.relocation ? isUnversioned(last) : isUnversioned(last, now))
+    if (wasLeftover && !retained.some(({ isCurrent }) => isCurrent))
+      return [{ entry: { ...last!, stat: now, isMount } }]
     if (closed && walk.isSameRoot && !closed.isMount && !isMount)
       return [walk.relocation && isUntouched(closed.stat, now) ? { entry: closed } : this.#toBeRead(closed, now)]
     // Keep the old entry of a crash-damaged file even if the root seems to be another directory. On some disks, a power

@@ -20,7 +20,7 @@ import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
 import { SystemFiles } from '../../ignore/system-files.ts'
 import { folderLimits } from '../../limits.ts'
-import type { SharedLookup, SharedRuleFile, Warning } from '../../types.ts'
+import type { FolderState, SharedLookup, SharedRuleFile, Warning } from '../../types.ts'
 import { isAsidePath } from '../apply/aside-places.ts'
 import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
@@ -29,12 +29,14 @@ import { diskLimits } from '../limits.ts'
 import { Selection } from '../selection/selection.ts'
 import { KnownSystemFiles } from './known-system-files.ts'
 import { keepIgnored, openMovedPaths, type Renamed } from './moved-ignores.ts'
+import { MovedOrigins } from './moved-origins.ts'
 
 export interface ExclusionsDeps {
   files: UserFiles
   index: FileIndex
   root: Root
   table: Table
+  state: Pick<FolderState, 'traceDirectories'>
   shared: SharedLookup | undefined
   skipsSystemFiles: boolean | undefined
   /** Absolute path of this peer's home directory. */
@@ -60,6 +62,7 @@ export class Exclusions {
   #text: string | undefined
   #ignores = ignoring('')
   readonly #moved: MovedPaths
+  readonly #origins: MovedOrigins
   #systemFiles: SystemFiles | undefined
   /** By file name, the last rules read from ignore files that are not shared. */
   readonly #unshared = new Map<string, { rules: unknown; haveEnded?: () => boolean }>()
@@ -71,6 +74,7 @@ export class Exclusions {
   constructor(deps: ExclusionsDeps) {
     this.#deps = deps
     this.#moved = openMovedPaths(deps.table, deps.shared?.folderId ?? '')
+    this.#origins = new MovedOrigins(deps, this.#moved)
     this.sharedSystemFiles = new KnownSystemFiles(deps)
     if (deps.skipsSystemFiles) this.#systemFiles = new SystemFiles('')
     this.selected = new Selection(deps.index.selection.only)
@@ -144,7 +148,8 @@ export class Exclusions {
     if (!this.#moved.mayApply) return
     const dependsOnRules = ({ path, isFolder }: MovedPath): boolean =>
       !isNeverShared(path) && (this.#ignores(path, isFolder) || this.#moved.has(path))
-    await this.#moved.update(all.filter((one) => dependsOnRules(one) && !this.#moved.includes(one)))
+    const added = all.filter((one) => dependsOnRules(one) && !this.#moved.includes(one))
+    if (await this.#moved.update(added)) this.#origins.isDue = true
   }
 
   /** Undoes `keepLeftBehind` for paths whose entries have moved away, so that shared files can use them. */
@@ -175,6 +180,7 @@ export class Exclusions {
       before = text
       await sleep(this.#deps.clock, diskLimits.quietMs)
     }
+    if (text !== this.#text || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
     if (text === this.#text) return
     await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {

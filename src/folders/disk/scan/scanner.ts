@@ -11,7 +11,7 @@ import { codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { folderLimits } from '../../limits.ts'
-import { type Edit, unappliedKinds } from '../../types.ts'
+import { type Edit, type EditOptions, unappliedKinds } from '../../types.ts'
 import { isRacy, isSameContent, isSameItem, isSameStat, isUntouched } from '../decide.ts'
 import { type Inspected, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
@@ -287,7 +287,7 @@ export class Scanner {
   }
 
   async #report(changed: Inspected[], statAtMs: number, { signal }: Abortable): Promise<void> {
-    const { store, state, index, root, files, mode, damage, localChanges, exclusions, storage, onDamaged } = this.#deps
+    const { store, index, root, files, mode, damage, localChanges, exclusions, storage, onDamaged } = this.#deps
     using lease = store.lease('changes in a folder')
     await using writer = store.writer(lease)
     const open = await mayChangeUnseen(this.#deps.inspector, changed, statAtMs)
@@ -342,7 +342,7 @@ export class Scanner {
     ])
     const late = this.#isImporting ? [] : this.#lateMoves.link(edited, edits)
     const all = [...edits, ...late.map(({ edit }) => edit), ...rotten.map(suspectEdit)]
-    const tags = all.length > 0 ? await state.edit(all, { signal, unflushed: writer }) : []
+    const tags = await this.#share(all, { signal, unflushed: writer })
     await writer.flush()
     for (const [at, { path, now }] of edits.entries())
       changes.push(
@@ -355,6 +355,16 @@ export class Scanner {
     const linked = late.map(({ entry }, at) => ({ entry: { ...entry, tag: tags[edits.length + at] ?? entry.tag } }))
     await this.#record([...changes.map((change) => marked(change, open)), ...linked, ...rotten.map(suspectHold)])
     for (const path of damaged) onDamaged(path)
+  }
+
+  /** Gives edits to the state, and returns their tags. */
+  async #share(edits: readonly Edit[], options: EditOptions): Promise<(string | undefined)[]> {
+    const { state, index, held, exclusions, spellings } = this.#deps
+    const isUnwritten = (stored: string): boolean => {
+      const path = spellings.local(stored)
+      return !index.get(path) && !held.has(path) && !exclusions.matchesRule(path, true)
+    }
+    return edits.length > 0 ? await state.edit(edits, { ...options, isUnwritten }) : []
   }
 
   /** Returns the differing paths that may be shared now, and adds holds to `changes`. */
