@@ -120,7 +120,7 @@ test('beside an earlier release strict writes warn and policies wait for the upg
   let { version } = await ok(a, 'name', 'get', 'lock')
   const take = async (peer, rival) => {
     const info = await ok(peer, 'name', 'set', 'lock', 'taken', '--if-version', version)
-    await fails(rival, 1, /has changed, and its version is now/, 'name', 'set', 'lock', 'late', '--if-version', version)
+    await fails(rival, 1, /"code":"VERSION_MISMATCH"/, 'name', 'set', 'lock', 'late', '--if-version', version)
     version = info.version
     return info.olderMembers
   }

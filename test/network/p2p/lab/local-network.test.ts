@@ -41,7 +41,7 @@ test('peers with the default settings find each other in a network without IPv4'
 test('each network is asked once, containers are skipped, and answers come at most once a second', { skip }, () => {
   const program = [process.execPath, `${import.meta.dirname}/many-links.ts`]
   assert.deepEqual(JSON.parse(execFileSync('unshare', ['--net', '--mount', ...program], { encoding: 'utf8' })), {
-    status: 'asks over lan1 (10.0.1.2); lan2 (10.0.2.2)',
+    status: 'searching on lan1 (10.0.1.2); lan2 (10.0.2.2)',
     round: ['query 10.0.1.2', 'query 10.0.2.2'],
     answers: ['response 10.0.2.2'],
     later: ['response 10.0.2.2'],
