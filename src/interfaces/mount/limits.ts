@@ -1,4 +1,4 @@
-// Limits and delays of the file system of a mount and of its staged changes.
+// The sizes and delays that bound the work of a mount. They apply to its file system and to its staged changes.
 const MiB = 1024 ** 2
 
 export const mountLimits = {
