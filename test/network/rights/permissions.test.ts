@@ -19,7 +19,7 @@ test('a refusal says who may do it, and what this machine is', () => {
   for (const action of actions) requireRight(as('admin'), self, action)
   for (const [role, action, start] of [
     ['member', 'purgeVersions', 'only an admin can purge versions, and this machine has the role member'],
-    [undefined, 'invite', 'only an admin can invite, and this machine is not admitted'],
+    [undefined, 'invite', 'only an admin can invite, and this machine is not admitted to the cluster'],
     [
       'storage',
       'writeRecords',
