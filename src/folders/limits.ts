@@ -9,7 +9,10 @@ export const folderLimits = {
   restoreWrittenMs: 5_000,
   /** Paths in a folder's selection. A scan compares every path with them, and the status lists them. */
   subpathsMax: 1_000,
-  /** How long a read or write waits for the state of an offline machine, if it has another state to continue with. */
+  /**
+   * How long a read or write waits for the state of an offline machine, if it has another state to continue with. Also
+   * the first timeout for fetching a state of this machine's earlier runs.
+   */
   absentHeadMs: 3_000,
   /** How often fetching a former member's last state is retried. It may have been lost with that machine. */
   formerHeadMs: 3_600_000,

@@ -67,7 +67,8 @@ export class AuditWorker implements Worker {
     await this.#auditAll(unproven, { isFirst: true, signal })
     const batched = this.#nextOfBatch()
     const unanswered = await this.#auditAll(batched, { isFirst: false, signal })
-    // Retry unanswered audits, or one lost answer would leave a copy unproven until it no longer counts.
+    // Put unanswered audits back into the batch. Otherwise a single lost answer could let a holder's last proof expire,
+    // and its copy would no longer be counted.
     this.#batch.keys.unshift(...new Set(unanswered.map(({ tracked }) => tracked.key)))
     const done = [...unproven, ...batched]
     if (done.length > 0 && nowMs < this.#nextScanMs && !done.some(isInDoubt))

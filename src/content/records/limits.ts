@@ -44,7 +44,8 @@ export const strictLimits = {
 export const strictTimes = {
   /**
    * How long a prepared ballot is used. Short, because a write that skips the prepare round does not check first that a
-   * majority is online, and may reach only a minority.
+   * majority is online, and may reach only a minority. The limit does not apply to a write that returns as soon as its
+   * value is chosen.
    */
   preparedMs: 100,
   /**

@@ -37,7 +37,10 @@ export class Readiness {
     this.#lastMs = row ? wallTime.decode(row) : undefined
   }
 
-  /** True after a long absence, until this peer has compared with another owner and has finished its hand-off. */
+  /**
+   * True if this peer has been out of contact with other owners for longer than `times.absenceMs`. It stays true until
+   * the peer has compared records with another owner and has handed off the partitions that it no longer owns.
+   */
   get wasAway(): boolean {
     this.#wasAway ||= this.#lastMs !== undefined && this.#deps.clock.nowMs() - this.#lastMs > times.absenceMs
     return this.#wasAway

@@ -58,7 +58,7 @@ export interface GetOptions extends Abortable {
 export interface RemoveOptions extends Abortable {
   /** Waits for this many durable copies or throws QUORUM_UNAVAILABLE. Without it: aim at a quorum, succeed with one. */
   w?: Level
-  /** A linearizable write, which needs a majority of the owners. */
+  /** A linearizable write, which needs a majority of the key's voters. */
   strict?: boolean
   /** The version that this write replaces, as returned by `get` or `put`. Default: the current version. */
   context?: string

@@ -145,7 +145,10 @@ export const diskLimits = {
   originsMs: 60_000,
   /** The longest wait before checking again whether a file is still in use. Each check reads all of /proc. */
   inUseMs: 10_000,
-  /** The delay before watching is retried after the operating system has refused it. */
+  /**
+   * The delay before watching is retried after the operating system has refused it. A failed probe of a disk's
+   * capabilities is repeated after the same delay.
+   */
   watchAgainMs: 600_000,
   /**
    * A file is added to the folder once it has been unchanged for this long, which exceeds a tick of most disks' clocks.

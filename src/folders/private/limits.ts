@@ -12,7 +12,10 @@ export const privateLimits = {
    * plaintext is therefore rechecked after this long before it is removed.
    */
   aliasGraceMs: 600_000,
-  /** How long a read-only machine waits for a writer to accept changes that only the read-only machine's state has. */
+  /**
+   * How often a read-only machine checks whether its state has changes that no writer has accepted. If two checks in a
+   * row find some, it starts over from the writers' state.
+   */
   rejectedMs: 60_000,
   /**
    * A recovery abandons a holder that sends nothing for this long. It is generous, because the holder may be fetching

@@ -343,7 +343,8 @@ export class FolderRecords {
   }
 
   /**
-   * The CIDs of the folder's states that are listed as pinned, by legacy replication or by a restore from the trash.
+   * Reads the record that lists the CIDs of the folder's pinned states. Legacy replication and restores from the trash
+   * write that record.
    */
   async pinned(id: string, options: Abortable = {}): Promise<readonly string[]> {
     const { siblings } = await this.#records.get(pinnedPrefix + id, options)
@@ -361,7 +362,10 @@ export class FolderRecords {
     return Array.from(new Set(all.flat()), (text) => CID.parse(text))
   }
 
-  /** False if a machine that may not write could have put a state into the groups. */
+  /**
+   * Whether the states named by the folder's groups can be trusted to come from machines with write access. Always true
+   * for plain folders; private folders override this.
+   */
   get trustsGroups(): boolean {
     return true
   }

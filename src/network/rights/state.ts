@@ -100,8 +100,9 @@ export function readersIn(state: State, folder: string): PeerId[] {
 }
 
 /**
- * The sort key of a statement that takes a right away; undefined for others. Such statements apply before concurrent
- * ones: `found` first, then roles, then access; admins before other authors; the longer-standing author first.
+ * Returns a sort key if the statement takes a right away, and otherwise undefined. Such a statement is applied before
+ * concurrent ones that take nothing away. The order is: `found`, demotions, access reduced by an admin, and access
+ * reduced by anyone else. Within each class, the author with the longest standing comes first.
  */
 export function priorityOf(state: State, { author, content }: Statement): number[] | undefined {
   const admin = roleIn(state, author) === 'admin' ? (state.machines?.get(author)?.seniority ?? 0) : undefined

@@ -1,6 +1,6 @@
-// Queries up to `limits.hubsMax` hubs over HTTP in parallel: the configured ones, and connected ones that report the
-// port of their index. A hub that fails or sends invalid data is skipped for a while, and does not affect the others.
-// Searches also work without hubs.
+// Asks up to `limits.hubsMax` hubs in parallel, over HTTP, for the providers of a CID. It uses the configured hubs, and
+// connected ones that report their HTTP port. A hub that fails or sends invalid data is skipped for a while, and does
+// not affect the others. Searches also work without hubs.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'

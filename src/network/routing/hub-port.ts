@@ -1,5 +1,6 @@
-// The protocol by which a connected hub reports the port of its HTTP index. The host is taken from the connection, so a
-// hub cannot direct a peer's queries to a third machine. Only hubs serve this protocol.
+// The protocol by which a connected hub reports the port on which it answers HTTP queries for the providers of a CID.
+// The host is taken from the connection, so a hub cannot direct a peer's queries to a third machine. Only hubs serve
+// this protocol.
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'

@@ -1,4 +1,4 @@
-// The limits and durations that only this component uses, each with its reason. Shared ones are in src/core.
+// Limits and durations for DHT announcements, IPNS names and queries to hubs. Shared ones are in src/core.
 
 const KiB = 1024
 const MiB = 1024 ** 2

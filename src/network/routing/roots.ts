@@ -1,8 +1,10 @@
-// The durable table of roots that this peer announces: two or three small rows each, with only their counts kept in
-// memory. `root/POSITION` stores when a root is due, and `due/TIME/POSITION` indexes roots by that time and their
-// position. A region's roots are due together, so finding them takes one range scan per due time. Changes are
-// serialized, since each reads the result of the previous one. If follower.ts is in use, `held/POSITION` lists the
-// servers that have a root's record.
+// The durable table of the root CIDs that this peer announces to the DHT. Only their counts are kept in memory. A
+// root's *position* is its place in the DHT's keyspace, and a *region* is a range of positions with a common prefix.
+//
+// `root/POSITION` stores when a root is due to be announced, and `due/TIME/POSITION` indexes the roots by that time. A
+// region's roots are due together, so finding them takes one range scan per due time. If follower.ts is in use,
+// `held/POSITION` lists the DHT servers that have the root's provider record. Changes are serialized, since each reads
+// the result of the previous one.
 import { decode, encode } from '@ipld/dag-cbor'
 import { Turns } from '../../base/turns.ts'
 import type { Deferrable, Table, TableOperation } from '../../core/ports.ts'

@@ -1,5 +1,5 @@
-// Sends provider records to DHT servers, for announcer.ts, new-roots.ts and follower.ts. Each server receives all its
-// roots in one call, and a failing server does not affect the others.
+// Sends provider records to DHT servers, for announcer.ts, new-roots.ts and follower.ts. Each server receives all the
+// records meant for it in one call, and a failing server does not affect the others.
 
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'

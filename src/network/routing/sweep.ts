@@ -1,8 +1,9 @@
-// The pure decisions behind announcing: which subtree a lookup has fully covered, which servers get which keys, and
-// when a region is due again. A provider record belongs on the k servers nearest to its key, and one lookup returns
-// these servers for one key. A few lookups reveal all servers of a small subtree, and so the right servers for any
-// number of keys in it. Kubo's sweeping reprovider does the same
-// (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are explored again at every visit.
+// The pure decisions behind announcing content to the DHT: which subtree of the keyspace a lookup has fully covered,
+// which servers get which keys, and when a region (a subtree whose keys are announced together) is due again. A
+// provider record belongs on the k servers nearest to its key, and one lookup returns these servers for one key. A few
+// lookups reveal all servers of a small subtree, and so the right servers for any number of keys in it. Kubo's sweeping
+// reprovider does the same (https://github.com/ipfs/kubo/blob/master/docs/provide-stats.md); here regions are explored
+// again at every visit.
 import { backOffMs } from '../../base/backoff.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerInfo } from '../../core/peer.ts'

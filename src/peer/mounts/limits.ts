@@ -7,7 +7,10 @@ export const mountTimes = {
   catchUpMs: 3_000,
   /** The timeout for a mount's process to start and read its journal, and again to mount. Allows for a busy machine. */
   startMs: 60_000,
-  /** `unmount` and `risk` wait this long for changes to be shared. The rest is shared in the background. */
+  /**
+   * `unmount` and `risk` wait this long for changes to be shared. The rest is shared in the background. Also the
+   * timeout for the system's unmount command.
+   */
   flushMs: 10_000,
   /** Snapshots, kit drills and `leave` wait this long for changes to be shared: enough for tens of gigabytes. */
   patientMs: 300_000,

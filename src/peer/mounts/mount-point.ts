@@ -11,9 +11,9 @@ import { conflictName } from '../../folders/map/conflict-names.ts'
 import { refused } from './places.ts'
 
 /**
- * Mounts, and then makes the underlying directory read-only through a descriptor that was opened before. It must be
- * writable until then for `fusermount3`. `remember` stores the original mode before it is changed; `mode` is the value
- * that an earlier call stored.
+ * Calls `mount` while the mount point is writable, as `fusermount3` requires, and then makes the underlying directory
+ * read-only. The directory is opened first because the mount hides it. The first call saves the directory's original
+ * permissions with `remember`; later calls pass them in as `mode`.
  */
 export async function whileUnsealed(
   { path, mode }: { path: string; mode?: number | undefined },

@@ -1,4 +1,4 @@
-// The limits of thumbnails, each with its reason: what one picture may cost, how many may wait, and how much is cached.
+// Limits for generating thumbnails: the time and memory per picture, the length of the queue, and the cache sizes.
 import { reserves } from '../../core/reserves.ts'
 
 const MiB = 2 ** 20

@@ -45,7 +45,10 @@ const { encode, decode } = message(
   { refuse: (what) => new FilesError('DISK_FAILED', `the saved list of files written to a directory has ${what}`) },
 )
 
-/** Call once a directory is completely written. Records its files, and removes those that the content no longer has. */
+/**
+ * Call after `get` has written a whole directory. Records a fingerprint of each file. With `options.remove`, also
+ * deletes the unmodified files that an earlier `get` wrote and that are not part of `root`.
+ */
 export async function clearEarlier(
   deps: EarlierDeps,
   root: Block,

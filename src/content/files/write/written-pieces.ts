@@ -42,8 +42,9 @@ export interface HalfWritten {
 }
 
 /**
- * The key ranges of the table. `file/ID` is the note of a partial file. Older versions also kept notes of complete
- * files, and a row `piece/MULTIHASH` for each piece, with a file ID, an offset, a length and a path suffix.
+ * The table's key ranges. A `file/ID` row stores the `Note` of a partly written file. Earlier releases kept these rows
+ * for complete files too. They also wrote a `piece/MULTIHASH` row with the location of each written block: a file ID,
+ * an offset, a length and a path suffix.
  */
 const [files, afterFiles] = ['file/', 'file0']
 const [pieces, afterPieces] = ['piece/', 'piece0']
@@ -67,7 +68,10 @@ export class WrittenPieces implements Worker {
     this.#deps = deps
   }
 
-  /** Converts the rows of earlier releases to references. Rows are deleted last, so it can be interrupted at any point. */
+  /**
+   * Moves the block locations that earlier releases kept in `piece/` rows into `references`, then deletes the notes of
+   * complete files. An interruption is safe, because a row is deleted only after its location has been saved.
+   */
   async migrate(): Promise<void> {
     const { table, references } = this.#deps
     for (;;) {
@@ -242,7 +246,7 @@ export class WholeFiles implements AsyncDisposable {
   }
 }
 
-/** Converts a `piece/` row of an older version to a reference; undefined if its file has no note. */
+/** Decodes the block location in an earlier release's `piece/` row. Undefined if its `file/` row is missing. */
 function legacyPiece(table: Table, key: string, value: Uint8Array): ReferencedFile | undefined {
   const note = table.get(files + Buffer.from(value.subarray(0, idCharacters)).toString('latin1'))
   if (!note) return undefined

@@ -1,5 +1,6 @@
-// Decides the next step for one pin or group: whom to ask, whom to release, and what to write into its record. It
-// changes nothing and sends nothing; coordinator.ts executes the decision. plan.ts chooses the holders.
+// Decides the next step for one pin or group: which members should store a copy, which may release theirs, and what to
+// write into the pin's record. This file has no side effects; coordinator.ts executes the decision. plan.ts chooses the
+// holders.
 
 import type { CopyEvent } from '../../../core/copy-log.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -29,7 +30,10 @@ export interface DecisionInput extends ClusterState {
   queues?: ReadonlyMap<PeerId, QueuePosition>
 }
 
-/** When a member last reported on queued small pins, and when it had accepted the oldest pin in that report. */
+/**
+ * How far a member has worked through its queue of small pins. `reportedAtMs` is the time of its latest report on them.
+ * `acceptedAtMs` is when it accepted the oldest of the queued pins in that report.
+ */
 export interface QueuePosition {
   reportedAtMs: number
   acceptedAtMs: number
@@ -68,8 +72,8 @@ export function decide(tracked: TrackedPin, input: DecisionInput): Decision {
 }
 
 /**
- * Decides for a pin that has no requests left. First every member that may have a copy is released, then the holders
- * are removed from the record, and much later the record is deleted.
+ * Chooses the next cleanup step for a pin that nobody requests any more. First, every member that may have a copy is
+ * told to release it. Then the record's list of holders is cleared. Much later, the record is deleted.
  */
 function decideEnded({ key, pin, answers, released, isSplit }: TrackedPin, input: DecisionInput): Decision {
   const { presence, deadline } = input

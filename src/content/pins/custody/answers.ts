@@ -1,5 +1,5 @@
-// A holder's answers about the content that it has in custody, and about the past folder states in its journal
-// (journal.ts). Only admins may ask; serve.ts refuses other roles.
+// A holder's answers about the unpinned content that it still keeps in custody (custody.ts), and about the past folder
+// states in its journal (journal.ts). Only admins may ask; serve.ts refuses other roles.
 
 import type { Snapshot } from '../retention.ts'
 import type { Custody } from './custody.ts'

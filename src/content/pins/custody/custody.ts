@@ -1,6 +1,6 @@
-// Custody: roots that this machine keeps although the records no longer ask for them. Any member can forge a record, so
-// in a cluster where not everybody is an admin, a record alone never makes a holder delete content. This file takes
-// roots into custody, and stores an *entry* for each; sweeper.ts ends their custody.
+// Custody: roots that this machine keeps although the cluster's pin records no longer ask for them. Any member can
+// forge a record, so in a cluster where not everybody is an admin, a record alone never makes a holder delete content.
+// This file takes roots into custody, and stores an *entry* for each; sweeper.ts ends their custody.
 
 import { equals } from 'multiformats/bytes'
 import { CID } from 'multiformats/cid'

@@ -1,5 +1,6 @@
-// The formats and keys of the data that custody stores on a holder's disk and in the cluster's records; rules.ts has
-// the logic. The *subject* of a folder's group is the root of the folder state that the group's record names.
+// The formats and keys of the data that custody (keeping unpinned content, see custody.ts) stores on a holder's disk
+// and in the cluster's records; rules.ts has the logic. The *subject* of a folder's group is the root of the folder
+// state that the group's record names.
 
 import { limits } from '../../../core/limits.ts'
 import {

@@ -1,6 +1,6 @@
-// The interface to custody for the rest of the program. Admins publish retention periods and *releases*, which are
-// records that let holders end custody, and ask the holders what they have kept. In a cluster without roles, only
-// releases of locks are written, and nothing is asked.
+// The interface to custody, in which holders keep content for a while after it is unpinned (custody.ts). Admins publish
+// retention periods and *releases*, which are records that let holders end custody, and ask the holders what they have
+// kept. In a cluster without roles, only releases of locks are written, and nothing is asked.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'

@@ -1,5 +1,5 @@
-// Restores a removed pin from the holders that have it in custody. The admin's machine fetches the content and pins it
-// again, because the pin's record and the manifests of its groups may all be forged.
+// Restores a removed pin from the holders that still keep its content in custody (custody.ts). The admin's machine
+// fetches the content and pins it again, because the pin's record and the manifests of its groups may all be forged.
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'

@@ -1,6 +1,6 @@
-// The rules of custody: what a holder remembers of a record, when a root may be freed, and which folder states stay in
-// the journal. Pure. A *release* here is an admin's permission to end custody. Its times are by the admin's clock, and
-// all others by the holder's.
+// The pure rules of custody, in which a holder keeps content that is no longer pinned: what it remembers of a pin's
+// record, when a root may be freed, and which past folder states stay in its journal. A *release* here is an admin's
+// permission to end custody. The times in a release come from the admin's clock, and all others from the holder's.
 
 import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'

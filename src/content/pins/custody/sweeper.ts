@@ -1,5 +1,6 @@
-// Ends custody: frees the roots and journal entries whose retention period has passed in proven time, or that an admin
-// has released. It also expires locks. It sends nothing in a cluster that has neither roles nor locks.
+// The worker that ends custody, in which a holder keeps content that is no longer pinned (custody.ts). It frees that
+// content and past folder states (journal.ts) once their retention period has passed in proven time, or an admin has
+// released them. It also expires locks. It sends nothing in a cluster that has neither roles nor locks.
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
@@ -112,7 +113,8 @@ export class CustodySweeper implements Worker, Disposable {
   }
 
   /**
-   * Deletes the stored retention periods of folders not in `sets`, and the journal's absences older than every period.
+   * Deletes the stored retention period of each folder that is not in `sets`. Also deletes the journal's notes of this
+   * machine's absences once they are older than the longest remaining period (at least `custodyTimes.folderMs`).
    */
   async #forgetFolders(sets: ReadonlySet<string>): Promise<void> {
     const { table, custody } = this.#deps

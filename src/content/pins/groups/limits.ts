@@ -67,7 +67,7 @@ export const groupTimes = {
   releaseMostMs: 60_000,
   /** How often groups are compared with their pin or folder, in case a change was missed. */
   alignMs: 600_000,
-  /** How soon a holder of groups announces the root of their pin. */
+  /** How often an active peer retries pending updates of groups, and checks for roots of large pins to announce. */
   provideMs: 5_000,
   /** Regular audit rounds skip a group that was audited within this time. New revisions and retries do not wait. */
   auditMs: 900_000,

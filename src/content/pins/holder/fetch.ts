@@ -1,6 +1,6 @@
-// One attempt to complete a replica. Blocks that other replicas have already need no space. For a group, only the
-// blocks that were added since the last verified revision are fetched or read; after a loss its manifest is also
-// compared with the catalog.
+// One attempt to complete this machine's copy (replica) of a pin or group. Blocks that this machine already stores for
+// other pins need no extra space. For a group, only the blocks that were added since the last verified revision are
+// fetched or read. If the store has lost blocks, the group's older blocks are also checked for presence.
 
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../../base/abort.ts'
@@ -23,7 +23,7 @@ import type { Replica } from './holdings.ts'
 export interface Attempt {
   replica: Replica
   signal: AbortSignal
-  /** The store has lost some block. */
+  /** True if the store has lost blocks that may belong to this replica, so that it must be checked again. */
   isDoubted: boolean
   sources(): PeerInfo[]
   /** Reserves capacity. Undefined if the attempt is to wait for space. Throws NO_ROOM. */
@@ -127,7 +127,8 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
   if (bytesOf(added) + bytesOf(lost) > sizeBytes) throw largerThanStated(replica)
   if (lost.length > 0) await attempt.onIncomplete()
   const { here = [], absent = [] } = Object.groupBy(added, ({ cid }) => (isHere(cid) ? 'here' : 'absent'))
-  // Release purged blocks even if the new blocks never fit. Their space may be just what the new blocks need.
+  // Release the blocks that this revision has dropped before reserving space, since the new blocks may not fit
+  // otherwise. The dropped blocks are thus freed even if the fetch never succeeds.
   if (hasRemovals && added.length + lost.length > 0 && (await holdings.keepPartial(replica, root, { alone: true }))) {
     room.noteReleased()
     room.collect()
@@ -167,7 +168,7 @@ interface Work {
   added: readonly Entry[]
   /** Blocks that were verified earlier and have been lost since. */
   lost: readonly Entry[]
-  /** The verified revision lists blocks that this one does not, or lists them in another section. */
+  /** True if, since the last verified revision, blocks were removed from the manifest or moved between its sections. */
   hasRemovals: boolean
 }
 

@@ -136,7 +136,7 @@ export class StrictOperations {
     return unreached
   }
 
-  /** Throws if the unreached members could be a majority of some key's owners, so that a listing may lack the key. */
+  /** Throws if the unreached members could be a majority of some key's voters, so that a listing may lack the key. */
   #requireComplete(unreached: readonly PeerId[]): void {
     const { layouts, membership } = this.#deps
     const { voters } = layouts.current!

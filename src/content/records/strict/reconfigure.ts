@@ -191,7 +191,7 @@ export class Reconfigurer {
     }
   }
 
-  /** True once a majority of the new owners of every partition has copied its registers. */
+  /** True once a majority of the new voters of every partition has copied its registers. */
   async #isFilled(layout: Layout, previous: Voters): Promise<boolean> {
     const quorums = movesOf(previous, layout.voters).map(({ to }) => majority(to))
     return !(await vote(this.#deps, quorums, { type: 'fill', stamp: stampOf(layout) }, 'done')).missed

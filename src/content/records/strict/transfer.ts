@@ -1,5 +1,5 @@
-// Moves the registers (each key's consensus state for strict operations) when the layout changes. A new owner copies
-// the registers of its partitions from enough previous owners to overlap every majority of them. The previous owners
+// Moves the registers (each key's consensus state for strict operations) when the layout changes. A new voter copies
+// the registers of its partitions from enough previous voters to overlap every majority of them. The previous voters
 // answer only after adopting the new layout, so no value can be chosen under the old one afterwards.
 import { sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'

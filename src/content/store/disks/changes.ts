@@ -59,7 +59,8 @@ export class DiskChanges {
   }
 
   /**
-   * Adds blocks found in unlisted files to the catalog, and deletes the files of blocks that were rebuilt elsewhere.
+   * Examines the block files that the catalog does not list, on one disk or on all. Intact blocks are added to the
+   * catalog. A file is deleted if it is corrupt, or if its block is already stored in another place.
    */
   async adoptFiles(only?: StoreDisk): Promise<void> {
     const { catalog, files, disks, alone, signal } = this.#deps
@@ -217,7 +218,8 @@ export class DiskChanges {
       if (disks.usedBytes(disk) + disk.pendingBytes > 0) await sleep(clock, storeTimes.diskWritersMs, signal)
     }
     if (disk === disks.home) await alone(() => tidyClones(this.#deps, { signal }))
-    // Serialized with `add`, so that the marker is not erased while the disk is being added again.
+    // Dropping the disk erases the marker file that identifies it as part of this store. Serialize with `add`, so that
+    // this cannot happen while the same disk is being added again.
     await this.#inTurn(() => this.#drop(disk, removed))
     return removed
   }

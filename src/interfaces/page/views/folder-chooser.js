@@ -30,8 +30,9 @@ function placeFor(path, name) {
 }
 
 /**
- * Asks before downloading files from a cloud. `attempt` runs an action with downloads forbidden. If the action needs
- * them, `question` becomes a dialog that offers to run it again with downloads, and the caller must render it.
+ * A hook that asks for consent before files that are only in cloud storage are downloaded. `attempt(action)` first runs
+ * the action without downloads. If that fails with DOWNLOAD_NEEDED, `question` becomes a dialog that offers to retry
+ * with downloads. The caller must render `question`.
  * @param {() => void} onClose
  */
 function useDownloadConsent(onClose) {

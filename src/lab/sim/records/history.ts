@@ -8,7 +8,7 @@ export type WriteName = string
 export interface Operation extends OperationBase {
   readonly kind: 'put' | 'remove' | 'get' | 'quorum get' | 'cas'
   readonly key: string
-  /** True if the operation needs a quorum of owners, without stand-ins. */
+  /** True if the operation is linearizable, and so needs a majority of the key's voters. */
   readonly strict: boolean
   /** The name of the write, for a put, a compare-and-set (`cas`) or a remove. */
   readonly write: WriteName | undefined

@@ -17,7 +17,7 @@ export interface ClientWrite {
    * replaces all values that the peer finds, and undefined replaces none.
    */
   context: unknown | 'unread'
-  /** Requires a quorum of owners, without stand-ins. */
+  /** Makes the write linearizable. It then needs a majority of the key's voters. */
   strict: boolean
   /** Writes only if the key has not changed since `context` was read. */
   isConditional: boolean

@@ -1,5 +1,6 @@
-// The Dht port over libp2p's Kademlia. A private network has one DHT. The open network has two, the public one and that
-// of the local network: both are queried, and a key is announced to a server in the DHT in which that server was found.
+// Implements the `Dht` interface with libp2p's Kademlia. A private network has one DHT. The open network has two, the
+// public one and that of the local network: both are queried, and a key is announced to a server in the DHT in which
+// that server was found.
 //
 // libp2p's provide() does one lookup and opens one stream for each key and server. This sends many keys to one server
 // over one stream.

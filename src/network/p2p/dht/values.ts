@@ -1,6 +1,7 @@
-// Values in the DHT, read and written server by server. libp2p's own read fails if it cannot update a server that has
-// an outdated value, and its own write does not say how many servers stored the value. As a server, this peer validates
-// values and rejects an IPNS record that is older than the stored, unexpired one, which libp2p would overwrite.
+// Reads and writes DHT values, such as IPNS records, with a separate request to each server. libp2p's own read fails if
+// it cannot update a server that has an outdated value, and its own write does not say how many servers stored the
+// value. As a server, this peer validates values and rejects an IPNS record that is older than the stored, unexpired
+// one, which libp2p would overwrite.
 import { Key } from 'interface-datastore'
 import { base32 } from 'multiformats/bases/base32'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'

@@ -7,7 +7,9 @@ import { distinct, type Exposure, type Level, levels, proven, type Scenario } fr
 import { riskLimits } from './limits.ts'
 
 /**
- * Whether a current copy of a record survives. `copies` lists the members that returned the record during this check.
+ * Rates whether a record would survive the loss of the `targets` machines, given the `copies` that members returned. It
+ * would if another machine has a current copy. Otherwise the result is `unknown` if another machine did not answer, and
+ * `loss` if they all did.
  */
 export function exposureOfRecord(copies: readonly RecordCopy[], { targets, silent }: Scenario): Exposure {
   if (copies.some(({ peer, isCurrent }) => isCurrent && !targets.has(peer))) return proven
