@@ -46,7 +46,7 @@ const published = object({
 })
 
 const level = either([word(['one', 'quorum', 'all']), count(undefined, { minimum: 1 })], 'one, quorum, all or a number')
-const strict = { strict: optional(flag('linearizable; needs a majority of the owners')) }
+const strict = { strict: optional(flag('linearizable; needs a majority of the voters')) }
 const writing = {
   w: optional(level),
   ...strict,

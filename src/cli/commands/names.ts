@@ -29,7 +29,7 @@ const staleFlags: [string, string][] = [['-r <level>', "'one': under a strict po
 
 const writeFlags: [string, string][] = [
   ['-w <level>', 'durable copies to wait for: one, quorum, all or a number (default: one is enough)'],
-  ['--strict', 'linearizable write; exits with code 4 without a majority of the owners'],
+  ['--strict', 'linearizable write; exits with code 4 without a majority of the voters'],
   ['--if-version <version>', "write only if this is the current version ('none': no value); implies --strict"],
 ]
 
