@@ -50,7 +50,7 @@ const running: ChildProcess[] = []
 const startedMs = performance.now()
 try {
   await demo(process.argv.slice(2))
-  console.log(`\nEvery step held, in ${formatTime(performance.now() - startedMs)}.`)
+  console.log(`\nAll steps passed in ${formatTime(performance.now() - startedMs)}.`)
   console.log(
     'Where to look next: `npx potluck start` runs a peer of your own, `npx potluck --help` lists the commands.',
   )
@@ -64,7 +64,7 @@ try {
 
 async function demo(given: string[]): Promise<void> {
   for (const path of given) await lstat(path)
-  step('Five peers start, each with a home and an identity of its own; the first makes a private cluster')
+  step('Five peers start, each with its own home directory and identity; the first creates a private cluster')
   const peers = await startCluster()
 
   const sources = given.length > 0 ? given.map((path) => resolve(path)) : [await makeFolder()]
@@ -76,11 +76,11 @@ async function demo(given: string[]): Promise<void> {
 
 async function shrink(cids: Set<string>, peers: DemoPeer[]): Promise<void> {
   const anna = peers[0] as DemoPeer
-  step(`anna removes the pins, and every member now gives only ${formatSize(spread.capacity)}`)
+  step(`anna removes the pins, and every member now offers only ${formatSize(spread.capacity)}`)
   for (const cid of cids) await apiOf(anna).pinRemove(cid, { now: true, force: true })
   for (const peer of peers) await apiOf(peer).config('capacity', `${spread.capacity}`)
   for (const peer of peers)
-    await until(`${peer.name} sees empty members of that size`, async () => {
+    await until(`${peer.name} sees that all members are empty and have the new capacity`, async () => {
       const members = await Array.fromAsync(apiOf(peer).members())
       await collectAbove(0, members, peers)
       return members.every(({ capacity, used }) => capacity === spread.capacity && used === 0)
@@ -103,7 +103,7 @@ async function spreadAndLose(peers: DemoPeer[]): Promise<void> {
   const showParts = ({ held, groups, places }: PinInfo, holders: DemoPeer[]): void => {
     const parts = holders.map(({ name, peerId }) => {
       const bytes = places.find((place) => place.peerId === peerId)?.bytes ?? 0
-      if (bytes > spread.capacity) throw new Error(`${name} holds ${formatSize(bytes)}, more than it gives`)
+      if (bytes > spread.capacity) throw new Error(`${name} holds ${formatSize(bytes)}, more than it offers`)
       return `${name} ${formatSize(bytes)}`
     })
     if (held < spread.copies) throw new Error(`some blocks have only ${held} copies`)
@@ -119,7 +119,7 @@ async function spreadAndLose(peers: DemoPeer[]): Promise<void> {
   if ((await fingerprint(source)).digest !== (await fingerprint(target)).digest)
     throw new Error(`${target} differs from ${source}`)
   const senders = peers.filter(({ peerId }) => peerId in sources).map(({ name }) => name)
-  say(`the same, byte for byte, from ${senders.join(', ')}`)
+  say(`the file is the same, byte for byte; fetched from ${senders.join(', ')}`)
   const repaired = await until('every block has its copies again', async () => {
     // The last member in the victim's zone fills up, and refuses the remaining groups only after a collection.
     const others = peers.filter((peer) => peer !== victim)
@@ -164,7 +164,7 @@ async function fetchAndLose(
   const found = await providersInDht(reader, cid, ids)
   say(`found through the DHT: ${found.map((peerId) => ids.get(peerId)).join(', ')}`)
 
-  step(`${reader.name} fetches from all of them at once, and ${victim.name} is killed in the middle`)
+  step(`${reader.name} fetches from all of them at once, and ${victim.name} is killed during the transfer`)
   const target = join(folder, 'fetched', basename(source))
   await mkdir(join(folder, 'fetched'), { recursive: true })
   const got = await getAndKill(reader, cid, target, victim, size)
@@ -181,12 +181,12 @@ async function fetchAndLose(
   for (const peer of [anna, reader]) {
     const [verified] = (await json(peer, 'verify')) as [{ blocks: number; problems: unknown[] }]
     if (verified.problems.length > 0) throw new Error(`${peer.name} has ${verified.problems.length} damaged blocks`)
-    say(`${peer.name}: ${verified.blocks} blocks, all as they should be`)
+    say(`${peer.name}: ${verified.blocks} blocks, all intact`)
   }
 }
 
 async function watchRepair(cid: string, anna: DemoPeer, victim: DemoPeer, peers: DemoPeer[]): Promise<void> {
-  step(`${victim.name} stays away, so the others bring the copies back (after ${graceText} here; 12 h unless told)`)
+  step(`${victim.name} stays offline, so the others repair the copies (after ${graceText} here; 12 h by default)`)
   const repairStartedMs = performance.now()
   const living = peers.filter((peer) => peer !== victim)
   const now = await until('the copies are back', async () => {
@@ -197,11 +197,11 @@ async function watchRepair(cid: string, anna: DemoPeer, victim: DemoPeer, peers:
   const tookMs = performance.now() - repairStartedMs
   say(`${copies} copies again after ${formatTime(tookMs)}: ${now.map(({ name }) => name).join(', ')}`)
 
-  step(`${victim.name} starts again: what it had acknowledged is still there, and the extra copy goes`)
+  step(`${victim.name} starts again: its data is intact, and the extra copy is released`)
   Object.assign(victim, await startPeer(victim.name, victim.home))
   const [again] = (await json(victim, 'verify')) as [{ blocks: number; problems: unknown[] }]
   if (again.problems.length > 0) throw new Error(`${victim.name} has damaged blocks after the kill`)
-  say(`${victim.name}: ${again.blocks} blocks, all as they should be`)
+  say(`${victim.name}: ${again.blocks} blocks, all intact`)
   const settled = await until('the extra copy is dropped', async () => {
     const holders = await heldBy(anna, cid, peers)
     return holders.length === copies && holders.includes(victim) && holders
@@ -221,19 +221,19 @@ async function until<T>(what: string, look: () => Promise<T | false>): Promise<T
     if (seen !== false) return seen
     await wait(250)
   }
-  throw new Error(`it took too long until ${what}`)
+  throw new Error(`timed out waiting until ${what}`)
 }
 
 async function nameIt(title: string, cid: string, anna: DemoPeer, reader: DemoPeer): Promise<void> {
   const name = `demo/${title}`
   step(
-    `anna gives it a name, which the members keep; ${reader.name} reads it with a quorum, and its content by that name`,
+    `anna gives it a name, which the members store; ${reader.name} reads the name from a quorum and lists its content`,
   )
   const [set] = (await json(anna, 'name', 'set', name, cid, '-w', 'quorum')) as [{ acks: number; wanted: number }]
-  say(`'${name}' is durable on ${set.acks} owners, where ${set.wanted} were asked for`)
+  say(`'${name}' is durable on ${set.acks} owners (${set.wanted} required)`)
   const [got] = (await json(reader, 'name', 'get', name, '-r', 'quorum')) as [{ value: string; acks: number }]
   if (got.value !== cid) throw new Error(`${reader.name} reads '${got.value}' instead of ${cid}`)
-  say(`${reader.name} hears the same from ${got.acks} owners`)
+  say(`${reader.name} reads the same value from ${got.acks} owners`)
   const entries = await json(reader, 'ls', name).catch(() => [])
   say(`by that name ${reader.name} sees ${entries.length === 0 ? 'a file' : `${entries.length} entries`}`)
 }
@@ -311,7 +311,7 @@ async function json(peer: DemoPeer, ...command: string[]): Promise<unknown[]> {
 }
 
 async function providersInDht(peer: DemoPeer, cid: string, wanted: Map<string, string>): Promise<string[]> {
-  return await until('the DHT knows all who have it', async () => {
+  return await until('the DHT lists all providers', async () => {
     const found = (await json(peer, 'find', cid).catch(() => [])) as { peerId: string; via: string }[]
     const inDht = new Set(found.filter(({ via }) => via === 'dht').map(({ peerId }) => peerId))
     const isAll = [...wanted.keys()].every((peerId) => inDht.has(peerId))
@@ -328,12 +328,12 @@ async function getAndKill(reader: DemoPeer, cid: string, target: string, victim:
       if (killed || phase !== 'fetching' || done < size / 4) return
       killed = true
       victim.process.kill('SIGKILL')
-      say(`${victim.name} is gone after ${formatSize(done)} of ${formatSize(size)}`)
+      say(`${victim.name} was killed after ${formatSize(done)} of ${formatSize(size)}`)
     },
   })
   if (!killed) {
     victim.process.kill('SIGKILL')
-    say(`it was over before ${victim.name} could be killed: try something larger`)
+    say(`the transfer ended before ${victim.name} could be killed; try a larger file`)
   }
   return got
 }

@@ -168,7 +168,7 @@ async function printReport(output: Output, report: SeedsReport & { moved?: unkno
   const { pairs = [], checkers = [] } = Object.groupBy(Object.entries(report.judged), ([name]) =>
     name.startsWith(pairPrefix) ? 'pairs' : 'checkers',
   )
-  for (const [checker, cases] of checkers) output.say(`${cases} cases judged: ${checker}`)
+  for (const [checker, cases] of checkers) output.say(`${cases} cases checked: ${checker}`)
   for (const [isCovered, some] of Map.groupBy(pairs, ([, cases]) => cases > 0))
     output.say(
       `${some.length} pairs of features ${isCovered ? 'covered' : 'not covered'}: ${some.map(([name]) => name.slice(pairPrefix.length)).join(', ')}`,
@@ -177,7 +177,7 @@ async function printReport(output: Output, report: SeedsReport & { moved?: unkno
   if (failures.length === 0) return
   throw new NodeError(
     'SIMULATION_FAILED',
-    `${failures.length} of ${seeds} seeds failed; again with: ${failures[0]!.replay}`,
+    `${failures.length} of ${seeds} seeds failed; run the first again with: ${failures[0]!.replay}`,
   )
 }
 
@@ -199,7 +199,7 @@ async function simMembers(output: Output, signal: AbortSignal, flags: Record<str
     'most',
     'pings B/s each',
     'joined in s',
-    'at rest in s',
+    'settled in s',
     'half know in s',
     'all know in s',
     'false alarms',

@@ -58,7 +58,7 @@ async function seek({ pair, large, sizeBytes, signal }: Trial, mount: string): P
   const range = { position: Math.floor(sizeBytes / 2) }
   const { buffer } = await file.read(Buffer.alloc(seekBytes), range)
   if (!buffer.equals((await original.read(Buffer.alloc(seekBytes), range)).buffer))
-    throw new Error('the mount gave wrong bytes')
+    throw new Error('the mount returned the wrong content')
   let after: number
   do {
     after = await received()
@@ -96,7 +96,7 @@ async function requireSame(original: string, copy: string, signal: AbortSignal):
   for (;;) {
     signal.throwIfAborted()
     const [one, other] = await Promise.all([expected.read(left), actual.read(right)])
-    if (one.bytesRead !== other.bytesRead || !left.equals(right)) throw new Error(`${copy} has wrong bytes`)
+    if (one.bytesRead !== other.bytesRead || !left.equals(right)) throw new Error(`${copy} has the wrong content`)
     if (one.bytesRead === 0) return
   }
 }
@@ -129,7 +129,7 @@ async function write({ pair, signal }: Trial, mount: string, count: number): Pro
   const copy = join(pair.directory, 'fetched')
   await potluck(pair.laptop, 'get', (await entryOf(pair.laptop, 'new'))!.cid!, '-o', copy)
   for (const [index, bytes] of contents.entries())
-    if (!bytes.equals(await readFile(join(copy, String(index))))) throw new Error(`new/${index} has wrong bytes`)
+    if (!bytes.equals(await readFile(join(copy, String(index))))) throw new Error(`new/${index} has the wrong content`)
   return [
     { what: `writing ${count} files of 4 KiB, until the last close`, unit: 's', value: closed },
     { what: `writing ${count} files of 4 KiB, until all are in the folder`, unit: 's', value: shared },
@@ -163,7 +163,7 @@ async function change({ pair, signal }: Trial, mount: string): Promise<Measured[
     const bytes = randomBytes(smallBytes + index)
     await call(pair.server, `folder/put?${new URLSearchParams({ name, file })}`, bytes)
     times.push(await secondsOf(() => until('the change appears', async () => (await stat(path)).size === bytes.length)))
-    if (!bytes.equals(await readFile(path, { signal }))) throw new Error(`${file} has wrong bytes`)
+    if (!bytes.equals(await readFile(path, { signal }))) throw new Error(`${file} has the wrong content`)
   }
   return [
     {

@@ -79,7 +79,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
   const member = own!
   switch (command.do) {
     case 'gather':
-      await until(`${command.members} members have met`, async () => haveMet(member, command.members))
+      await until(`${command.members} members know each other`, async () => haveMet(member, command.members))
       return {}
     case 'closed':
       return { perSecond: await closedLoop(systemClock, command, () => work(member, command.work)) }
@@ -93,7 +93,7 @@ async function answer(command: RecordsCommand): Promise<RecordsAnswer> {
     case 'watched':
       return { tookMs: await watched(command.count, command.waitMs) }
     case 'notice':
-      await until('a killed member is shown dead', async () => {
+      await until('a killed member is marked dead', async () => {
         return member.membership.member(command.peer)?.liveness === 'dead'
       })
       return { noticedMs: systemClock.nowMs() }

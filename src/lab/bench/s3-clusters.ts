@@ -42,7 +42,7 @@ export async function startPotluck(scope: AsyncDisposableStack, directory: strin
     cluster.programs.push(await startPeer(scope, home))
     await potluck(home, 'join', line)
   }
-  await until('all members give space', async () => {
+  await until('all members offer space', async () => {
     const members = (await potluck(first, 'members')).trim().split('\n')
     const isReady = ({ liveness, used }: { liveness: string; used: unknown }): boolean =>
       liveness === 'alive' && used !== null

@@ -169,7 +169,7 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
   ])
   const why = phases.flatMap(({ phase, asks }) =>
     Object.entries(asks).flatMap(([kind, { failures }]) =>
-      Object.entries(failures).map(([sentence, times]) => `${phase}: ${times} times ${kind} failed: ${sentence}`),
+      Object.entries(failures).map(([sentence, times]) => `${phase}: ${kind} failed ${times} times: ${sentence}`),
     ),
   )
   return [
@@ -179,7 +179,7 @@ export function swarmLines(phases: readonly Phase[], simulated: readonly Simulat
     ]),
     '',
     ...table([
-      ['phase', 'seconds', 'peers', 'churn', 'MB/peer', 'connections', 'known', 'files', 'of a core', 'late ms'],
+      ['phase', 'seconds', 'peers', 'churn', 'MB/peer', 'connections', 'known', 'files', 'CPU/peer', 'lag ms'],
       ...costs,
     ]),
     ...why,

@@ -150,7 +150,7 @@ class End implements Channel {
     const watch = () => {
       cancel = this.#host.clock.timer(times.stallMs, () => {
         if (this.other.#readBytes - readBytes < limits.stallBytes)
-          return this.abort(new SimError('NOT_TAKEN', 'the other side takes nothing', { retryable: true }))
+          return this.abort(new SimError('NOT_TAKEN', 'the receiver stopped reading', { retryable: true }))
         readBytes = this.other.#readBytes
         watch()
       })

@@ -30,7 +30,7 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
 
   /** Tracks an operation. Call the returned function when the underlying call returns. */
   protected track(operation: O, at: SimulatedPeer<P>, program: P): () => void {
-    const cancel = this.cluster.time.schedule(this.#patienceMs, () => this.#giveUp(operation, 'its client gave up'))
+    const cancel = this.cluster.time.schedule(this.#patienceMs, () => this.#giveUp(operation, 'the client timed out'))
     this.#inFlight.set(operation, { at, cancel })
     this.#calls.set(operation, program)
     return () => {
@@ -41,7 +41,8 @@ export abstract class Clients<P extends AsyncDisposable, O extends OperationBase
 
   /** Gives up the pending operations of a peer that has stopped or crashed. */
   abandon(peer: SimulatedPeer<P>): void {
-    for (const [operation, { at }] of this.#inFlight) if (at === peer) this.#giveUp(operation, 'its peer went away')
+    for (const [operation, { at }] of this.#inFlight)
+      if (at === peer) this.#giveUp(operation, 'the peer stopped or crashed')
   }
 
   /**

@@ -162,7 +162,7 @@ export class Cluster<P extends AsyncDisposable> {
 
   /** Starts the program on the disk's durable data. Never resolves if the program crashes during startup. */
   async start(peer: SimulatedPeer<P>): Promise<P> {
-    if (peer.run) throw new Error(`${peer.name} runs already`)
+    if (peer.run) throw new Error(`${peer.name} is already running`)
     peer.machine.isOn = true
     const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
     const { machine, book } = peer

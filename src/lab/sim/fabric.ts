@@ -169,7 +169,7 @@ export class Fabric {
       if (!to) return done(undefined, `${address} refuses connections`)
       if (peer !== undefined && to.self !== peer) return done(undefined, `another peer answers at ${address}`)
       if (to.cluster !== from.cluster || (from.secrets && to.secrets && !from.secrets.canMeet(to.secrets)))
-        return done(undefined, `${address} is of another cluster`)
+        return done(undefined, `${address} is in another cluster`)
       if (this.#isFull(to) || this.#isFull(from)) return done(undefined, `${address} has too many connections`)
       if (from.machine.host !== from || to === from) return done(undefined, 'it is this peer itself')
       done(this.#connect(from, to), '')

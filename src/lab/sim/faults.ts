@@ -128,7 +128,7 @@ export class Faults<P extends Leaving> {
 
   /** Ends partitions, sleep, and slow or full disks, and starts every remaining member. */
   heal(): void {
-    this.#history.event('all is healed')
+    this.#history.event('all temporary faults end')
     this.#healings++
     this.#cluster.healAll()
     for (const peer of this.#cluster.peers) this.start(peer)
@@ -191,17 +191,19 @@ export class Faults<P extends Leaving> {
     if (side.length === 0) return
     const forMs = this.#between(1_000, 40_000)
     const names = side.map(({ name }) => name).join(' ')
-    this.#history.event(`${names} ${oneWay ? 'hear nobody else' : 'are cut off'} for ${seconds(forMs)} s`)
+    this.#history.event(
+      `${names} ${oneWay ? 'receive nothing from the other peers' : 'are cut off'} for ${seconds(forMs)} s`,
+    )
     this.#cluster.partition(side, { oneWay })
     this.#later(forMs, () => {
-      this.#history.event('the links are healed')
+      this.#history.event('the network partition ends')
       this.#cluster.fabric.heal()
     })
   }
 
   #skew(peer: SimulatedPeer<P>): void {
     const byMs = (this.#random.unit() - 0.5) * 2 * (this.#random.unit() < 0.5 ? dayMs : 60_000)
-    this.#history.event(`the clock of ${peer.name} is set ${seconds(byMs)} s off`)
+    this.#history.event(`the clock of ${peer.name} is skewed by ${seconds(byMs)} s`)
     this.#cluster.skew(peer, byMs)
   }
 
@@ -278,7 +280,7 @@ export class Faults<P extends Leaving> {
   #rejoin(peer: SimulatedPeer<P>): void {
     this.#pendingChanges--
     if (!this.gone.delete(peer)) return
-    this.#history.event(`${peer.name} comes back to the cluster`)
+    this.#history.event(`${peer.name} rejoins the cluster`)
     this.start(peer)
   }
 
@@ -309,7 +311,7 @@ export class Faults<P extends Leaving> {
         members.filter((peer) => peer !== first),
       ),
     ]
-    this.#history.event(`${side.map(({ name }) => name).join(' ')} are cut off and taken for lost`)
+    this.#history.event(`${side.map(({ name }) => name).join(' ')} are cut off and presumed lost`)
     this.#cluster.partition(side)
     for (const peer of side) {
       this.gone.add(peer)

@@ -70,7 +70,7 @@ test('lookup statistics include the success rate, hops, latency and reasons for 
   assert.equal(cost.lateMs, 7)
   const lines = swarmLines([{ phase: 'churn', seconds: 10, killed: 1, started: 1, asks: { find: asked }, cost }])
   assert.match(lines.join('\n'), /churn +find providers +4 +75\.0 %/)
-  assert.match(lines.join('\n'), /1 times find failed: no answer/)
+  assert.match(lines.join('\n'), /find failed 1 times: no answer/)
 })
 
 function gauge(some: Partial<Gauge>): Gauge {

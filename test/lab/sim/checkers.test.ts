@@ -80,7 +80,7 @@ test('false siblings', () => {
   finds(found([[{ write: 'a', key: 'other' }]], 'a'), /written to other/)
   finds(found([[{ write: 'a' }, { outcome: 'failed' }]], 'a'), /told that it failed/)
   const chain: Parameters<typeof past> = [[{ write: 'a' }], [{ write: 'b', saw: ['a'] }], [{ write: 'c', saw: ['b'] }]]
-  finds(found(chain, 'a', 'c'), /a of k beside c/)
+  finds(found(chain, 'a', 'c'), /a of k as a sibling of c/)
   finds(found([[{ write: 'a' }]], 'a', 'a'), /twice/)
   finds(found([[{ write: 'a' }], [{ write: 'b' }, { outcome: 'unknown' }]], 'a', 'b'))
 })
@@ -172,7 +172,7 @@ test('divergence, epochs, hints and watchers', () => {
       replicas: [replica('p1', ['a', 'b'])],
       watchers: [{ peer, sinceMs, shown: new Map([['k', new Set(values)]]) }],
     })
-  finds(missed(-1, 'p1', 'a'), /not shown b of k/)
+  finds(missed(-1, 'p1', 'a'), /not notified of b of k/)
   finds(missed(-1, 'p1', 'a', 'b', 'c'))
   finds(missed(0, 'p1', 'b'))
   finds(missed(-1, 'p2'))

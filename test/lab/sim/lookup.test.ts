@@ -116,6 +116,6 @@ test('networks that are too large or too small are refused with an explanation',
   assert.equal(refusal(2), undefined)
   assert.match(refusal(0)!, /at least 2 nodes/)
   assert.match(refusal(1)!, /at least 2 nodes/)
-  assert.match(refusal(100_000_000)!, /100,000,000 nodes take 1.9 GiB of memory, and this machine has 954 MiB free/)
+  assert.match(refusal(100_000_000)!, /100,000,000 nodes need 1.9 GiB of memory, but this machine has 954 MiB free/)
   assert.match(refusal(1e12)!, /at most 268,435,456 nodes/)
 })

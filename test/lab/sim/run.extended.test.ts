@@ -38,9 +38,9 @@ test('the final checks wait until no member is still to be forgotten or to rejoi
   for (let seed = 1; seed <= 30; seed++) {
     const { history } = await runRecords(startToy(), { ...options, seed })
     const timeOf = (sentence: RegExp) => history.events.findLast((event) => sentence.test(event.sentence))?.atMs ?? 0
-    const changedMs = timeOf(/ forgets | comes back /)
-    if (changedMs > timeOf(/all is healed/)) late++
-    assert.ok(timeOf(/has come to rest/) >= changedMs + 10_000, `seed ${seed}`)
+    const changedMs = timeOf(/ forgets | rejoins /)
+    if (changedMs > timeOf(/all temporary faults end/)) late++
+    assert.ok(timeOf(/cluster has settled/) >= changedMs + 10_000, `seed ${seed}`)
   }
   assert.ok(late > 5)
 })
@@ -56,7 +56,7 @@ for (const [flaw, checker] of Object.entries(caught)) {
     const result = await runRecords(startToy(flaw as Flaw), { ...options, seed: 2 })
     assert.ok(result.findings.some((finding) => checker.test(finding.checker)))
     const story = recordsStoryOf(result).join('\n')
-    assert.match(story, /all is healed/)
+    assert.match(story, /all temporary faults end/)
     assert.match(story, /#\d+ .* put /)
   })
 }

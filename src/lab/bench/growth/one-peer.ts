@@ -31,7 +31,7 @@ export async function measureStart(options: RowOptions): Promise<Measurement[]> 
   const digests = [await digestOf(path)]
   const secondsUntilServed = async (beforeRead: () => Promise<void>) => {
     const check = ({ digest }: { digest?: string }) =>
-      digests.includes(digest!) ? undefined : 'the peer serves other content'
+      digests.includes(digest!) ? undefined : 'the peer serves unexpected content'
     const obstacle = () => beforeRead().then(() => machine.ask({ do: 'read', file }).then(check, String))
     await waitFor(`${file} to be served`, obstacle, { everyMs: 50, forMs: setUpMs, signal })
     return seconds()

@@ -16,7 +16,7 @@ export async function startKubo(command: string, directory: string, source: stri
     for (const [key, value] of Object.entries(settings)) await ipfs('config', '--json', key, JSON.stringify(value))
     scope.use(new Program(command, ['daemon'], env))
     // Wait for the `api` file: an earlier command would take the repository lock that the daemon needs.
-    await until('Kubo runs', async () => (await readFile(join(env.IPFS_PATH, 'api'))).length > 0)
+    await until('Kubo is running', async () => (await readFile(join(env.IPFS_PATH, 'api'))).length > 0)
     return ipfs
   }
   const [server, fetcher] = [await start('server'), await start('fetcher')]

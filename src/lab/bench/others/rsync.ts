@@ -11,7 +11,7 @@ export async function startRsync(command: string, directory: string, source: str
   await writeFile(config, `address = 127.0.0.1\nport = ${port}\nuse chroot = no\n[files]\n${place}\n`)
   const daemon = new Program(command, ['--daemon', '--no-detach', `--config=${config}`])
   const url = `rsync://127.0.0.1:${port}/files/`
-  await until('rsync serves', async () => (await run(command, [url])).stdout.includes(basename(source)))
+  await until('the rsync daemon is ready', async () => (await run(command, [url])).stdout.includes(basename(source)))
   return {
     fetch: (to) => secondsOf(() => run(command, ['-a', `${url}${basename(source)}`, `${to}/`])),
     [Symbol.asyncDispose]: () => daemon[Symbol.asyncDispose](),

@@ -65,16 +65,16 @@ export async function startSyncthing(command: string, directory: string, source:
       await share(server, id, source, 'sendonly')
       const isScanned = async ({ state, globalBytes } = {} as Record<string, unknown>) =>
         state === 'idle' && Number(globalBytes) > 0
-      await until('Syncthing has scanned', async () => isScanned(await status(server, id)), fetchMs)
+      await until('Syncthing has scanned the folder', async () => isScanned(await status(server, id)), fetchMs)
       await share(fetcher, id, to, 'receiveonly')
-      await until('Syncthing pulls', async () => (await status(fetcher, id)).state === 'syncing', fetchMs)
+      await until('Syncthing starts downloading', async () => (await status(fetcher, id)).state === 'syncing', fetchMs)
       const startedMs = systemClock.monotonicMs()
       const cpuBefore = await cpu()
       const isHere = async () => {
         const { needBytes, state } = await status(fetcher, id)
         return needBytes === 0 && state === 'idle'
       }
-      await until('Syncthing has fetched', isHere, fetchMs)
+      await until('Syncthing has finished downloading', isHere, fetchMs)
       const seconds = (systemClock.monotonicMs() - startedMs) / 1_000
       cpuSeconds.push((await cpu()) - cpuBefore)
       // Remove the folder, or the next run would copy its blocks locally instead of fetching them.
@@ -126,9 +126,9 @@ async function startNode(command: string, home: string, scope: AsyncDisposableSt
       ...(body && { body: JSON.stringify(body) }),
     })
     const text = await answer.text()
-    if (!answer.ok) throw new Error(`Syncthing answers ${answer.status}: ${text}`)
+    if (!answer.ok) throw new Error(`Syncthing returned HTTP ${answer.status}: ${text}`)
     return text ? JSON.parse(text) : {}
   }
-  await until('Syncthing runs', async () => Boolean((await ask('GET', 'system/status')).myID))
+  await until('Syncthing is running', async () => Boolean((await ask('GET', 'system/status')).myID))
   return { id: String((await ask('GET', 'system/status')).myID), pid, address, ask }
 }

@@ -40,7 +40,7 @@ export function checkObjects(requests: readonly Request[], judged: Judged): void
     judged.check(
       checker,
       isLinearizable(ofKey),
-      () => `no order explains the key ${key}: ${ofKey.map(lineOf).join('; ')}`,
+      () => `the history of key ${key} is not linearizable: ${ofKey.map(lineOf).join('; ')}`,
     )
   }
 }

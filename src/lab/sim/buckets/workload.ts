@@ -13,7 +13,7 @@ import { absent, type Request } from './linearizable.ts'
 
 const name = 'bucket'
 const keys = ['a', 'a/b']
-const refusal = new Error('its condition does not hold')
+const refusal = new Error('the precondition failed')
 const checkers = {
   durable: 'acknowledged objects are on a majority',
   readable: 'objects can be read through every member',
@@ -60,7 +60,11 @@ export class BucketWorkload implements Workload {
       await users.call(voter, 'recovers', (peer, options) => peer.recover({ ...options, acceptLoss: true }))
     const reads = ledger.members().flatMap((peer) =>
       [undefined, ...keys].map(async (key) => {
-        judged.check(checkers.readable, await this.#read(peer, key), `${peer.name} cannot read ${key ?? 'the list'}`)
+        judged.check(
+          checkers.readable,
+          await this.#read(peer, key),
+          `${peer.name} cannot read ${key ?? 'the bucket listing'}`,
+        )
       }),
     )
     await Promise.all(reads)
@@ -108,7 +112,7 @@ export class BucketWorkload implements Workload {
     const majority = Math.floor(Math.min(programOf(peer).peer.settings.copies, givers.length) / 2) + 1
     ledger.update()
     const copies = new Set([...ledger.holdersOf(object.cid), ...ledger.losersOf(object.cid)]).size
-    judged.check(checkers.durable, copies >= majority, `${valueIn(object)} is acknowledged with ${copies} copies`)
+    judged.check(checkers.durable, copies >= majority, `${valueIn(object)} was acknowledged with only ${copies} copies`)
   }
 
   /** Reads one object, or lists the bucket if `key` is undefined. Returns true on success. */
@@ -130,7 +134,7 @@ export class BucketWorkload implements Workload {
         if (!key || !objects[0]) return
         const content = Buffer.concat(await Array.fromAsync(served.read(bucket.folder, objects[0].cid, options)))
         const isRight = content.toString().startsWith(`${valueIn(objects[0])} `)
-        judged.check(checkers.readable, isRight, `${peer.name} reads other content for ${valueIn(objects[0])}`)
+        judged.check(checkers.readable, isRight, `${peer.name} reads the wrong content for ${valueIn(objects[0])}`)
       },
     )
   }

@@ -45,7 +45,9 @@ export async function testClaim(world: World, claims: ClaimsWorkload, claimant: 
   const files = claims.expected(kind === 'kit check' ? [claimant] : claims.house)
   const destroyed = destroyedTexts(claims, claimant)
   const reader = claims.house.find((peer) => !lost.includes(peer) && canRead(claims, claimant, peer))
-  history.event(`${claimant.name} is told by '${kind}' that ${lost.map((one) => one.name).join(' and ')} may be lost`)
+  history.event(
+    `'${kind}' on ${claimant.name} reports that losing ${lost.map((one) => one.name).join(' and ')} is safe`,
+  )
   const isInTrash =
     claims.features.trash !== undefined && !reader && kind === 'risk home' && (await trash(world, claims, claimant))
   for (const peer of lost) {
@@ -91,7 +93,7 @@ async function trash({ cluster, users }: World, claims: ClaimsWorkload, peer: Pe
 }
 
 async function throughTrash({ cluster, users }: World, claims: ClaimsWorkload, peer: Peer): Promise<void> {
-  const both = users.run(peer, 'removes the folder, and brings it back', async ({ peer: local }) => {
+  const both = users.run(peer, 'removes the folder and restores it from the trash', async ({ peer: local }) => {
     claims.used.add('trash')
     await local.folders.remove(name)
     await local.pinRestore(name)
@@ -118,7 +120,7 @@ export async function restore(
   holder?: Peer,
 ): Promise<void> {
   const [paper, { kits, folders }] = [papers.at(-1), programOf(fresh).peer]
-  if (!paper) throw new Error('nobody has a key on paper')
+  if (!paper) throw new Error('no recovery kit or recovery key was printed')
   if (paper.kind === 'key')
     return void (await folders.recover(paper.key, folder.root, { from: (holder ?? friend).machine.address }))
   const { trash = [] } = await kits.restore(paper.key, restoredInto, { from: holder?.machine.address })
@@ -133,7 +135,7 @@ export async function lackingOn(
   hasSnapshots: boolean,
 ): Promise<string | undefined> {
   const open = programOf(peer).folderOf(folder)
-  if (!open) return 'the folder is neither restored nor named'
+  if (!open) return 'the folder is not open after the restore'
   const { nodes, state } = open.state
   const states: [string, typeof state.top, Expected][] = [['the folder', state.top, files]]
   for (const [label, expected] of hasSnapshots ? claims.snapshots : [])
@@ -146,7 +148,7 @@ export async function lackingOn(
         text === undefined ? !cid : Block.of(codecs.raw, Buffer.from(text)).cid.equals(cid),
       )
       if (!isRight)
-        return `${where} has ${cid ?? 'nothing'} at ${path}, and not ${[...texts][0]?.split(' .')[0] ?? 'nothing'}`
+        return `${where} has ${cid ?? 'nothing'} at ${path}; expected ${[...texts][0]?.split(' .')[0] ?? 'nothing'}`
       if (!cid) continue
       await programOf(peer).call((_, { signal }) => open.state.fetchAll([cid], { linksOf: () => [], signal }))
       await open.store.get(cid)

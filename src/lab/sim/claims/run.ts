@@ -151,7 +151,7 @@ export class ClaimsRun {
         judged.check(
           checkers.lapse,
           problems.some(({ kind }) => kind === 'copies'),
-          'it is a finding and no problem',
+          'status lists the end of the off-site copy as a finding, but not as a problem',
         )
       const [first] = findings
       if (!first) break
@@ -204,7 +204,7 @@ export class ClaimsRun {
       await cluster.time.run(calmMs)
     }
     if (friend.capacity === 0)
-      judged.check(checkers.lapse, !this.#hasLapsed, 'the friend gives no space, and status has no finding')
+      judged.check(checkers.lapse, !this.#hasLapsed, 'the friend offers no space, but status reports no finding')
     else judged.check(checkers.quiet, alarms.length === 0, alarms.join('; '))
   }
 

@@ -20,7 +20,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
   const ticket = await cluster.time.until(redeemInvite(claims, peer).catch(sentenceOf), 600_000)
   if (typeof ticket !== 'object') {
     faults.gone.add(peer)
-    return void judged.check(inviteChecker, false, `it is not admitted: ${ticket}`)
+    return void judged.check(inviteChecker, false, `the second laptop could not join: ${ticket}`)
   }
   claims.second = { peer, ticket }
   faults.start(peer)
@@ -29,7 +29,7 @@ export async function addSecondLaptop(world: World, claims: ClaimsWorkload): Pro
     claims.observe(cluster.running())
     await cluster.time.run(1_000, hasFolder)
   }
-  judged.check(inviteChecker, hasFolder(), `${peer.name} cannot open it`)
+  judged.check(inviteChecker, hasFolder(), `${peer.name} cannot open the folder`)
   claims.used.add('second laptop')
 }
 

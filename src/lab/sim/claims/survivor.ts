@@ -46,7 +46,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   const failure = await call(recovering.then(() => undefined, sentenceOf))
   await cluster.time.run(way === 'paper' ? 0 : 30_000)
   const lacking = failure ?? (await call(lackingOn(claims, reader, files, true).catch(sentenceOf)))
-  judged.check(survivorChecker, !lacking, `on ${reader.name}, by ${way}: ${lacking}`)
+  judged.check(survivorChecker, !lacking, `on ${reader.name} (recovery method: ${way}): ${lacking}`)
   claims.used.add('single survivor')
   for (const pair of pairsOf(claims.used)) judged.add(pair)
   return true

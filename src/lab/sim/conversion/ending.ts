@@ -50,11 +50,11 @@ export async function checkConverted(workload: ConversionWorkload, judged: Judge
   for (const { name, text, block, author, isOnDisk, isAcknowledged } of writes) {
     if (!isAcknowledged || (isOnDisk && !machines.get(author.name).disk.owed.has(text))) continue
     const isKept = files.some(({ cid }) => cid.equals(block.cid))
-    judged.check('conversion loses no write', isKept, `${name} of ${author.name} is not in the folder`)
+    judged.check('conversion loses no write', isKept, `${name}, written by ${author.name}, is not in the folder`)
   }
   const labels = (await open[0]!.kept.snapshots.list()).map(({ snapshot }) => snapshot.label)
   for (const label of workload.snapshots)
-    judged.check('conversion loses no snapshot', labels.includes(label), `${label} is gone`)
+    judged.check('conversion loses no snapshot', labels.includes(label), `the snapshot ${label} is missing`)
   for (const [at, peer] of users.entries()) {
     const { role, disk } = machines.get(peer.name)
     const wrong = hasDirectory(role) ? [...(await differencesOf(open[at]!, disk)), ...disk.inventions] : []

@@ -16,12 +16,23 @@ const same = 'all have the same'
 export async function checkDisks({ stage, machines }: DisksWorkload, judged: Judged): Promise<void> {
   const members = stage.ledger.members()
   const roots = new Set(members.map((peer) => programOf(peer).folderOf(machines.folder)?.state.root))
-  if (!judged.check(same, roots.size === 1 && !roots.has(undefined), `there are ${roots.size} states`)) return
+  if (
+    !judged.check(
+      same,
+      roots.size === 1 && !roots.has(undefined),
+      `the folder is not open with the same state on all members (${roots.size} distinct states)`,
+    )
+  )
+    return
   const owed = new Set(members.flatMap(({ name }) => [...machines.get(name).disk.owed]))
   for (const peer of members) {
     const [{ name }, program] = [peer, programOf(peer)]
     const [folder, { disk }] = [program.folderOf(machines.folder)!, machines.get(name)]
-    judged.check(same, folder.state.done === folder.state.root, `${name} has not written its state`)
+    judged.check(
+      same,
+      folder.state.done === folder.state.root,
+      `${name} has not applied the folder's state to its directory`,
+    )
     judged.add(same, disk.tree.size)
     for (const difference of await differencesOf(folder, disk)) judged.check(same, false, `${name} ${difference}`)
     // Expect one proven copy per member, because every machine here is a preferred holder of the folder.
@@ -30,12 +41,13 @@ export async function checkDisks({ stage, machines }: DisksWorkload, judged: Jud
     judged.check(
       'all copies are proven',
       state === 'safe' && copies >= members.length,
-      `${name} says '${state}' with ${copies} copies`,
+      `${name} reports '${state}' with ${copies} copies`,
     )
     const kept = new Set<string>()
     for await (const cid of contentsSince(folder.state.nodes, undefined, folder.state.state))
       kept.add(Buffer.from(peer.disk.blocks.read(cid) ?? []).toString())
-    for (const text of owed) judged.check('no text is lost', kept.has(text), `${name} has no '${text}'`)
+    for (const text of owed)
+      judged.check('no text is lost', kept.has(text), `${name} has no file or version with '${text}'`)
   }
 }
 
@@ -66,9 +78,10 @@ export async function differencesOf(
     const isLost = item?.type === 'file' && lost.has(`${item.cid}`)
     if (occupied.has(files.keyOf(path)) || files.personality.refusalOf(nameOf(path)) || unstorable.has(parentOf(path)))
       unstorable.add(path)
-    else if (!isLost) sentences.push(`${tree.has(user.normalized(path)) ? 'has another' : 'lacks'} ${path}`)
+    else if (!isLost)
+      sentences.push(`${tree.has(user.normalized(path)) ? 'has the wrong content at' : 'lacks'} ${path}`)
   }
-  sentences.push(...extra.values().map((path) => `alone has ${path}`))
+  sentences.push(...extra.values().map((path) => `has ${path} on disk, but not in the folder's state`))
   if (lacks !== missing.files > 0 || why)
     sentences.push(`reports ${missing.files} missing files: ${why ?? missing.why}`)
   return sentences

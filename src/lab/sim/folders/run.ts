@@ -113,7 +113,7 @@ async function settle(engines: Engines): Promise<Judged> {
     const isStill = judged.check(
       'all have the same',
       new Set([...before, ...roots()]).size === 1,
-      'the states keep changing',
+      'the folder states do not converge',
     )
     if (isStill) await judge(engines, judged)
     if (judged.findings.length === 0 || round === roundsMax) return judged

@@ -79,7 +79,7 @@ export class UserDisk {
     // Create a file that no user action changes. On a disk without birth times, the sync engine needs such a file to
     // recognize the disk.
     this.write('keep', `keep ${root}`, { isPrivate: false })
-    this.description = `${this.personality ?? 'an ideal disk'}, loses ${lostShare * 100} % of events, its sync lies about ${this.#files.liesAbout}`
+    this.description = `${this.personality ?? 'an ideal disk'}, loses ${lostShare * 100} % of watcher events, fsync skips ${this.#files.liesAbout}`
   }
 
   get files(): MemoryFiles {

@@ -22,7 +22,7 @@ export const isCurrentIn = (row: Row | undefined, one: SharedVersion): boolean =
 const named = ({ text, path }: SharedVersion): string => `'${text}' of ${path}`
 
 const endOf = (version: Version | undefined): string =>
-  version ? `it was ended by ${version.by ? keyOfDot(version.by) : 'a merge'}` : 'it has no version'
+  version ? `it was superseded by ${version.by ? keyOfDot(version.by) : 'a merge'}` : 'it is not in the version history'
 
 export async function rowOf({ nodes, state }: SharedState, path: string): Promise<Row | undefined> {
   let [directory, row]: [typeof state.top, Row | undefined] = [state.top, undefined]
@@ -46,7 +46,13 @@ export async function checkVersions(view: HistoryView, judged: Judged): Promise<
   const unixfsRoots = new Set(users.map((peer) => `${view.folderAt(peer)?.state.state.top?.unixfsRoot}`))
   const roots = new Set(timely.map((peer) => view.folderAt(peer)?.state.root))
   const count = Math.max(unixfsRoots.size, roots.size)
-  if (!judged.check('all have the same', count === 1 && !unixfsRoots.has('undefined'), `there are ${count} states`))
+  if (
+    !judged.check(
+      'all have the same',
+      count === 1 && !unixfsRoots.has('undefined'),
+      `the members have ${count} distinct folder states`,
+    )
+  )
     return
   const isStored = (cid: CID): boolean => users.some((peer) => view.folderAt(peer)!.store.has(cid))
   const lost = new Set(

@@ -43,6 +43,7 @@ export class GrowingName {
 
   async check(peer: Peer, judged: Judged): Promise<void> {
     const words = wordsIn(await programOf(peer).components.records.get(key, { r: 'all' }))
-    for (const word of this.owed) judged.check('no write of a name is lost', words.includes(word), `${word} is gone`)
+    for (const word of this.owed)
+      judged.check('no write of a name is lost', words.includes(word), `${word} is missing from the name's value`)
   }
 }

@@ -65,7 +65,7 @@ export class Snapshots {
     this.#workload.observe(cluster.running())
     const { disk } = machines.get(peer.name)
     const before = disk.tree
-    history.event(`${peer.name} (${part}) goes back to ${(snapshot.atMs / 1000).toFixed(3)} s`)
+    history.event(`${peer.name} (${part}) is rolled back to its snapshot from ${(snapshot.atMs / 1000).toFixed(3)} s`)
     cluster.crash(peer, { power: false })
     users.abandon(peer)
     this.#outdated.delete(peer)
@@ -107,13 +107,13 @@ export class Snapshots {
   reported(peer: Peer, { path, now }: Edit): void {
     const [older, content] = [this.#outdated.get(peer), now && (now.type === 'folder' ? null : `${now.cid}`)]
     if (older?.has(path) && older.get(path) === content && this.#hasRightClock(peer))
-      this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its older disk`)
+      this.#workload.stage.judged.check(checker, false, `${peer.name} has shared ${path} from its rolled-back disk`)
   }
 
   deciding(peer: Peer, { reasons }: Held): void {
     const isExpected =
       reasons.every(({ reason }) => reason === 'suspect') || this.#rolledBack.has(peer) || !this.#hasRightClock(peer)
-    this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} holds files`)
+    this.#workload.stage.judged.check('files are held for a reason', isExpected, `${peer.name} has held files`)
     this.awaitsScan(peer)
   }
 

@@ -26,7 +26,7 @@ export class AlertChecker {
     history.event(`${peer.name} alerts (${event}): ${message}`)
     if (event === 'end') return void this.#open.delete(`${peer.name} ${id}`)
     this.#open.set(`${peer.name} ${id}`, { peer, alert })
-    const said = `${peer.name} says '${title}'`
+    const said = `${peer.name} raised the alert '${title}'`
     if (!this.#begun) return void judged.check('sleep raises no alert', false, said)
     judged.check('no alert is repeated', !this.#begun.has(said), said)
     this.#begun.add(said)
@@ -42,7 +42,7 @@ export class AlertChecker {
 
   failureEnds(): void {
     const [open] = this.#open.values()
-    this.#stage.judged.check('alerts end', !open, `${open?.peer.name} still says '${open?.alert.message}'`)
+    this.#stage.judged.check('alerts end', !open, `${open?.peer.name} still has the alert '${open?.alert.message}'`)
     this.#begun = undefined
   }
 }

@@ -88,7 +88,8 @@ export class HouseholdWorkload implements Workload {
     const isDone = await users.run(this.nas, `backs up ${key}`, (program) =>
       putObject(program, { bucket }, key, Buffer.from(text)),
     )
-    if (judged.check('the NAS alone takes writes', isDone, `${key} is refused`)) this.#objects.set(key, text)
+    if (judged.check('the NAS alone takes writes', isDone, `the write of ${key} was refused`))
+      this.#objects.set(key, text)
   }
 
   /** Lists the written blocks that each machine has, as strings of the form `MACHINE has block INDEX`. */

@@ -70,7 +70,11 @@ export class Year {
       await this.#collect()
       const after = this.#home.holdings()
       const [moved] = after.symmetricDifference(before)
-      judged.check('sleep alone moves no data', !moved, `${after.has(moved!) ? 'now' : 'no longer'} ${moved}`)
+      judged.check(
+        'sleep alone moves no data',
+        !moved,
+        `${after.has(moved!) ? 'copy added' : 'copy dropped'}: ${moved}`,
+      )
     }
     history.event(`${absent.name} is on holiday`)
     for (const days of [1, 5, 7]) {
@@ -99,7 +103,7 @@ export class Year {
     await this.#collect()
     const [[short], [dropped]] = [home.shortOn(home.sleepers, wanted), before.difference(home.holdings())]
     judged.check('without voters, copies are added', short === undefined, `block ${short} lacks copies`)
-    judged.check('without voters, no copy is dropped', !dropped, `no longer ${dropped}`)
+    judged.check('without voters, no copy is dropped', !dropped, `copy dropped: ${dropped}`)
     home.checkFiles()
     history.event('the NAS is back')
     await this.#recover()
@@ -146,7 +150,11 @@ export class Year {
     await this.#until(home.checkObjects(pick(this.#world.random, this.#cluster.peers)))
     await this.#cluster.time.run(limitMs, () => home.shortOn([home.nas], 1).length === 0)
     const [missing] = home.shortOn([home.nas], 1)
-    this.#world.judged.check('the NAS has a copy of everything', missing === undefined, `it lacks block ${missing}`)
+    this.#world.judged.check(
+      'the NAS has a copy of everything',
+      missing === undefined,
+      `the NAS lacks block ${missing}`,
+    )
   }
 
   /** Wakes these sleepers, and suspends or shuts down the others. */
@@ -170,7 +178,7 @@ export class Year {
   /** Wakes all machines, and waits until their work is done. */
   async #settle(): Promise<void> {
     const { peers } = this.#cluster
-    this.#world.history.event('all are awake')
+    this.#world.history.event('all machines are awake')
     for (const peer of peers) await this.#wake(peer)
     await this.#cluster.time.run(10_000)
     for (const peer of peers) {

@@ -52,7 +52,7 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
     write().catch(() => {})
     await pass(1_500 * random.unit())
   }
-  history.event(`the home burns; trouble: ${trouble}`)
+  history.event(`the house burns down; additional fault: ${trouble}`)
   for (const peer of cluster.peers) if (!storage.has(peer)) cluster.crash(peer, { power: true })
   if (stale) {
     cluster.partition([stale])
@@ -64,7 +64,7 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
   await pass(30_000)
   const isHeld = before.isHeld && trouble !== 'rot' && trouble !== 'interrupted'
   for (const paper of kits.papers) await restore(kits, paper, { ...before, isHeld }, judged)
-  kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message at a door', bytes]))
+  kits.rights.witness.searchSent(kits.doors.sent.map((bytes) => ['a message of the recovery protocol', bytes]))
 }
 
 async function stateOf({ rights: { witness } }: KitsWorkload, writer: Peer, holders: readonly Peer[]): Promise<Before> {

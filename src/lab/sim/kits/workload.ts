@@ -109,7 +109,7 @@ export class KitsWorkload implements Workload {
           continue
         if (this.#states.some(({ ids, state }) => known.isSubsetOf(ids) && isServed(state, paper))) continue
         for (const keyId of disks.get(block.cid)?.keyIds ?? [])
-          judged.check(cutOff, !ring.byId(keyId), `the kit ${paper.id} opens ${name} of ${author.name}`)
+          judged.check(cutOff, !ring.byId(keyId), `the kit ${paper.id} decrypts ${name}, written by ${author.name}`)
       }
     }
   }

@@ -43,7 +43,7 @@ export async function checkAttack(workload: LocksWorkload, judged: Judged): Prom
   cluster.crash(thief, { power: true })
   for (const peer of holders) {
     const years = pick(random, [-10, 0, 1, 10])
-    history.event(`${peer.name} is cut off and restarts, with its clock set by ${years} years`)
+    history.event(`${peer.name} is cut off and restarts, with its clock skewed by ${years} years`)
     cluster.partition([peer])
     cluster.crash(peer, { power: true })
     cluster.skew(peer, years * 365 * dayMs)
@@ -106,7 +106,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
     'removes the folder': (program) => program.call(({ folders }, options) => folders.remove(name, options)),
     'empties the groups': () =>
       forge((pin) => ({ ...pin, cid: `${empty.root}`, group: { ...pin.group, revision: 1e6, blocks: 0 } })),
-    'ends the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
+    'unpins the groups': () => forge((pin) => withoutRequests(pin, () => true, 0)),
     'forgets a holder': (program) => program.forget(cluster.peers.at(-1)!.peer),
   }
   for (const [what, deed] of Object.entries(deeds))

@@ -31,7 +31,7 @@ function stepsChart(rows: readonly LookupRow[]): LineChart {
   const methods = [...new Set(there.map(({ method }) => method))]
   return {
     title: `Steps to find one record among up to ${numeral(sizes.at(-1)!)} nodes`,
-    explain: 'Each node knows a few others. Dots: the mean of simulated lookups. Lines: what the theory expects.',
+    explain: 'Each node knows a few others. Dots: the mean of simulated lookups. Lines: theoretical values.',
     x: { name: 'nodes in the network', isLogarithmic: true },
     y: { name: 'steps', isLogarithmic: true },
     series: methods.map((method) => {
@@ -51,10 +51,10 @@ function spreadChart(rows: readonly LookupRow[]): LineChart {
   const nodes = rows[0]?.nodes ?? 0
   const most = Math.max(...rows.map(({ hops }) => hops.most))
   return {
-    title: `No lookup among ${numeral(nodes)} nodes takes long`,
-    explain: `How many of the lookups take how many steps. The longest of ${numeral(sum(rows, 'lookups'))} took ${most}.`,
+    title: `Distribution of lookup steps among ${numeral(nodes)} nodes`,
+    explain: `Share of lookups by number of steps. The longest of ${numeral(sum(rows, 'lookups'))} took ${most}.`,
     x: { name: 'steps', from: 0, to: 20 },
-    y: { name: 'of 100 lookups', from: 0 },
+    y: { name: '% of lookups', from: 0 },
     series: rows.map(({ method, byHops, lookups }) => ({
       name: method,
       colour: colourOf(method),
@@ -70,9 +70,9 @@ function closingInChart(paths: readonly ClosingIn[]): LineChart {
   return {
     title: `How a lookup closes in on one record among ${nodes} nodes`,
     explain:
-      'After each step: how many nodes are still nearer to the key. Kademlia measures by XOR and chooses among 20 at each distance; Chord walks around a ring, by halves.',
+      'Nodes that are still closer to the key after each step. Kademlia uses XOR distance and chooses among 20 nodes per bucket; Chord halves the remaining distance on a ring.',
     x: { name: 'steps', from: 0 },
-    y: { name: 'nodes that are nearer', isLogarithmic: true },
+    y: { name: 'closer nodes', isLogarithmic: true },
     series: paths.map(({ method, left }) => ({
       name: method,
       colour: colourOf(method),

@@ -21,7 +21,7 @@ export function lookupLines(rows: readonly LookupRow[]): string[] {
   ]
   return [
     ...table([heads, ...rows.map(cellsOf)]),
-    'gone: nodes that do not answer, while all others still list them; steps: to a node that has the record (median, 99th percentile, maximum); time: over the internet; knows: others that a node must know',
+    'gone: offline nodes that are still in routing tables; steps: hops to a node that has the record (median, 99th percentile, maximum); time: with simulated internet latency; knows: routing table entries per node',
   ]
 }
 

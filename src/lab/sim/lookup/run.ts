@@ -79,12 +79,12 @@ export function checkSizes({ sizes, freeBytes }: Pick<LookupOptions, 'sizes' | '
     if (size > populationMax)
       throw new NodeError(
         'REQUEST_INVALID',
-        `at most ${count(populationMax)} nodes can be simulated, and ${count(size)} are too many`,
+        `at most ${count(populationMax)} nodes can be simulated, not ${count(size)}`,
       )
     if (size * bytesPerNode > freeBytes)
       throw new NodeError(
         'REQUEST_INVALID',
-        `${count(size)} nodes take ${formatSize(size * bytesPerNode)} of memory, and this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`,
+        `${count(size)} nodes need ${formatSize(size * bytesPerNode)} of memory, but this machine has ${formatSize(freeBytes)} free; simulate fewer nodes`,
       )
   }
 }

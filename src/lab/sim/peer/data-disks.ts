@@ -31,7 +31,7 @@ export async function addDisks(world: Stage, peer: Peer): Promise<void> {
   for (let count = addedPaths(peer).length; count < 2; count++) {
     const path = `/disk${volumes.size + 1}`
     volumes.set(path, { totalBytes: volumeBytes })
-    await attempt(world, peer, `adds ${path}`, peer.run?.program?.peer.disks.add(path))
+    await attempt(world, peer, `adds the disk ${path}`, peer.run?.program?.peer.disks.add(path))
   }
 }
 
@@ -40,7 +40,7 @@ export async function removeDisk(world: World, peer: Peer): Promise<void> {
   const paths = addedPaths(peer)
   if (paths.length === 0) return await addDisks(world, peer)
   const path = pick(world.random, [...paths, peer.run!.program!.store.disks.home.place.path])
-  await attempt(world, peer, `removes ${path}`, peer.run!.program!.peer.disks.remove(path))
+  await attempt(world, peer, `removes the disk ${path}`, peer.run!.program!.peer.disks.remove(path))
 }
 
 /** Unmounts a disk for a while. */
@@ -68,7 +68,7 @@ export function killDisk(world: World, peer: Peer): string | false {
   if (working.length < 2) return false
   const path = pick(random, working)
   const lost = ledger.destroy(peer, () => blocks.kill(path))
-  history.event(`${path} of ${peer.name} dies with ${lost.length} blocks`)
+  history.event(`${path} of ${peer.name} fails, losing ${lost.length} blocks`)
   const { run } = peer
   // Check later that the store has noticed the loss. The timer uses the machine's own clock, which pauses during sleep.
   // Its delay is generous, since the disk may be slow or busy with a removal.
@@ -76,7 +76,7 @@ export function killDisk(world: World, peer: Peer): string | false {
     const store = peer.run === run ? run!.program?.store : undefined
     if (!store) return
     const dead = store.disks.lastStatuses().find((disk) => disk.path === path)
-    judged.check('a dead disk is reported', dead?.state !== 'ok', `${peer.name} says that ${path} works`)
+    judged.check('a dead disk is reported', dead?.state !== 'ok', `${peer.name} reports the failed disk ${path} as ok`)
     const counted = lost.find((cid) => store.has(cid) && blocks.isOn(path, cid) && !blocks.isCommitting)
     judged.check('the blocks of a dead disk stop counting', !counted, `${peer.name} still counts ${counted} on ${path}`)
   })
@@ -91,7 +91,12 @@ export function loseDisk(world: World, peer: Peer): void {
   if (!path) return void addDisks(world, peer)
   if (world.random.unit() < 0.5) return
   world.cluster.time.schedule(30_000 * world.random.unit(), async () => {
-    await attempt(world, peer, `gives up ${path}`, peer.run?.program?.peer.disks.remove(path, { lost: true }))
+    await attempt(
+      world,
+      peer,
+      `removes the disk ${path} as lost`,
+      peer.run?.program?.peer.disks.remove(path, { lost: true }),
+    )
     await addDisks(world, peer)
   })
 }

@@ -107,7 +107,9 @@ export const faultTable = {
   /** Fills the folder's disk for a while, and half of the time also the disk of the home directory. */
   fillDisks({ versions, history, cluster, random }, peer) {
     const [{ disk }, withHome] = [versions!.machines.get(peer.name), random.unit() < 0.5]
-    history.event(`the folder's disk of ${peer.name} is full${withHome ? ', and that of its home' : ''}`)
+    history.event(
+      `the folder's disk on ${peer.name} is full${withHome ? ', as is the disk of its home directory' : ''}`,
+    )
     const set = (isFull: boolean): void => {
       disk.isFull = isFull
       if (withHome) peer.disk.faults.isFull = isFull
@@ -157,5 +159,5 @@ function rot({ shape, cluster, history, ledger, pool, rights, faults }: World, p
     shape.rotsAnything || pool?.dags.isContent(cid) || others.filter((other) => holds(other, cid)).length >= 2
   const rotten = ledger.rot(peer, cids.filter(mayRot)).map((cid) => pool?.dags.nameOf(cid) ?? cid)
   const what = rotten.length > 3 ? `${rotten.length} blocks` : rotten.join(', ')
-  if (rotten.length > 0) history.event(`${peer.name} has rot in ${what}`)
+  if (rotten.length > 0) history.event(`${peer.name} has bit rot in ${what}`)
 }

@@ -57,7 +57,7 @@ export class ReleaseWatch {
       judged.add(checkers.needed)
       const dag =
         reason.kind === 'ended' && typeof name !== 'string' && pool?.pinned.find((one) => one.root.equals(root))
-      if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, and nobody has removed ${dag.name}`)
+      if (dag) judged.check(checkers.ended, mayHaveEnded(dag), `${release}, but ${dag.name} was never unpinned`)
       // Ignore errors: `#checkProven` throws only if the group's manifest is lost, and then it cannot check anything.
       if (reason.kind === 'proven') void this.#checkProven(peer, `${name}`, reason, release).catch(() => {})
       return undefined
@@ -88,7 +88,7 @@ export class ReleaseWatch {
         this.#world.judged.check(
           checkers.needed,
           !needed.has(key),
-          `${release}, and only it has ${this.#dags.nameOf(cid)}`,
+          `${release}, but it has the only copy of ${this.#dags.nameOf(cid)}`,
         )
     }
   }
@@ -148,7 +148,7 @@ export class ReleaseWatch {
       if (proving.some((one) => !one.run?.program || faults.wiped.has(one.name) || programOf(one).store.hasLosses))
         return
       const last = live.find(({ cid }) => !proving.some((one) => programOf(one).components.sealed.store.has(cid)))
-      return void judged.check(checkers.proven, !last, `${release}, and none of its provers has ${last?.cid}`)
+      return void judged.check(checkers.proven, !last, `${release}, but none of the proven holders has ${last?.cid}`)
     }
     const get = async (cid: CID): Promise<Block> =>
       Block.known(cid, cluster.peers.find(({ disk }) => disk.blocks.holds(cid))!.disk.blocks.read(cid)!)

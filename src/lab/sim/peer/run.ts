@@ -158,7 +158,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
         return machines ? [`${machines.folder.name}: ${role} on ${disk?.description}`] : []
       })
       this.#world.history.event(
-        `${name} (${peer}) is in ${machine.zone} and gives ${capacity} bytes; ${uses.join('; ')}`,
+        `${name} (${peer}) is in ${machine.zone} and offers ${capacity} bytes; ${uses.join('; ')}`,
       )
     }
   }
@@ -231,7 +231,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
       ending = await this.#check('atRest', new Judged())
       if (ending.findings.length === 0) break
     }
-    history.event('the run is judged')
+    history.event('the results are evaluated')
     for (const [checker, cases] of Object.entries(ending.counts)) this.judged.add(checker, cases)
     this.judged.add(atRest)
     const unfinished = this.unfinished({ mayStay: true })
@@ -273,9 +273,11 @@ class PeerModel extends Model<PeerProgram, Operation> {
     await this.onAll((_, { peer }) => peer.gc(), round.runMs)
     const changes = this.members().flatMap((peer) => {
       const [changed] = this.#stateOf(peer).symmetricDifference(before.get(peer) ?? new Set())
-      return changed === undefined ? [] : [`${peer.name} still changes ${changed}`]
+      return changed === undefined ? [] : [`${peer.name} has not settled; still changing: ${changed}`]
     })
-    return rate > eventsPerSecondMax ? [...changes, `a worker spins: ${rate} events per second and machine`] : changes
+    return rate > eventsPerSecondMax
+      ? [...changes, `a worker is in a busy loop: ${rate} events/s per machine`]
+      : changes
   }
 
   /**

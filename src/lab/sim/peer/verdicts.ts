@@ -41,12 +41,12 @@ export async function checkVerdicts(world: World, judged: Judged): Promise<void>
   const check = async (peer: Peer, at: number): Promise<void> => {
     const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
     const exposed = contents[at]!.find(({ current, wanted }) => current < Math.min(2, wanted))
-    const said = `${peer.name} says '${message}'`
+    const said = `${peer.name} reports '${message}'`
     if (isSafe)
       judged.check(
         'what status calls safe is safe',
         !exposed,
-        `${said}, and ${exposed?.name} has ${exposed?.current} copies`,
+        `${said}, but ${exposed?.name} has ${exposed?.current} copies`,
       )
     if (!isReplicated || lacksZone || shape.isTight) return
     judged.check('status calls safe what is safe', isSafe, said)

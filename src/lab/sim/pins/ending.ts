@@ -36,7 +36,7 @@ export async function checkPins(world: World, { pinned }: PoolWorkload, judged: 
       judged.check(
         'nobody else keeps it',
         !!pin && (mayKeep || programOf(peer).isLeaving),
-        `${peer.name} keeps ${dag.name}`,
+        `${peer.name} still pins ${dag.name} unnecessarily`,
       )
     }
     if (pin) await checkPlacement(members, dag, pin, { judged, mayCount: lost.length === 0 })
@@ -51,7 +51,7 @@ export async function checkPins(world: World, { pinned }: PoolWorkload, judged: 
     judged.check(
       'room is counted right',
       said === heldBytes,
-      `${peer.name} counts ${said} bytes, and holds ${heldBytes}`,
+      `${peer.name} reports ${said} bytes used, but holds ${heldBytes}`,
     )
   }
 }
@@ -82,10 +82,18 @@ function checkRequests(
   const latest = standing.filter((one) => !requests.some(({ peer, endMs }) => peer === one.peer && endMs > one.endMs))
   const copies = Math.max(0, ...latest.map((request) => request.copies))
   if (copies > 0)
-    judged.check('a pin stays', wanted >= copies, `${name} has a request for ${copies} copies, not ${wanted}`)
+    judged.check(
+      'a pin stays',
+      wanted >= copies,
+      `${name} has a request for ${copies} copies, but its record asks for ${wanted}`,
+    )
   const lastMs = removals.findLast(({ isDone, isInformed }) => isDone && isInformed)?.startMs ?? 0
   if (requests.every(({ expires, endMs }) => expires || endMs < lastMs))
-    judged.check('unpinned stays unpinned', wanted === 0, `${name} has ended, and the records want ${wanted} copies`)
+    judged.check(
+      'unpinned stays unpinned',
+      wanted === 0,
+      `${name} was unpinned or has expired, but its record asks for ${wanted} copies`,
+    )
 }
 
 /**
@@ -109,11 +117,13 @@ async function checkPlacement(
     holders.filter((holder) => holder.machine.zone === machine.zone).length
   const crowded = Math.max(0, ...holders.map(inZoneOf))
   const faults = {
-    'is not complete there': holders.some((peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root)),
+    'is incomplete or unpinned on a holder': holders.some(
+      (peer) => !hasAllBlocks(peer, dag) || !peer.disk.blocks.isPinned(dag.root),
+    ),
     'has too many copies': holders.length > copiesOf(pin),
     'has too few copies': able.length > 0 && holders.length < copiesOf(pin),
     'could be in more zones': able.some((peer) => inZoneOf(peer) + 1 < crowded),
-    'is recorded elsewhere too':
+    'has a recorded holder that is not a member':
       able.length > 0 && pin.holders.some((one) => !members.some(({ peer }) => peer === one)),
   }
   const [fault] = Object.entries(faults).find(([, isFound]) => isFound) ?? []
@@ -132,6 +142,6 @@ async function checkPlacement(
     info?.held === shown.length &&
     info.held >= copiesOf(pin) === (info.state === 'held') &&
     (info.state !== 'waiting' || !!info.why)
-  const what = `${dag.name} is shown as ${info?.state} with ${info?.held} copies on ${namesOf(shown)}, and is on ${namesOf(real)}`
+  const what = `${dag.name} is shown as ${info?.state} with ${info?.held} copies on ${namesOf(shown)}, but is on ${namesOf(real)}`
   judged.check('a status is true', isConsistent && namesOf(shown) === namesOf(real), what)
 }

@@ -40,6 +40,6 @@ export function neededBytesOf({ sizeBytes, copies, holders, gains }: PinMoves): 
 }
 
 export function checkMoves({ bytes, needed }: Moved, judged: Judged): void {
-  const what = `${bytes} bytes were moved; ${needed} had to be`
+  const what = `${bytes} bytes were transferred, but only ${needed} were necessary`
   judged.check('little is moved in vain', bytes <= factor * needed + slackBytes, what)
 }

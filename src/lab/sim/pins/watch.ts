@@ -68,7 +68,7 @@ export class PinsWatch {
     this.#founders ??= ledger.members()
     for (const peer of running) {
       const { heldBytes, reservedBytes, capacity } = programOf(peer).components.pins.summary()
-      const what = `${peer.name} holds and has promised more than ${capacity} bytes`
+      const what = `${peer.name} has stored and reserved more than its capacity of ${capacity} bytes`
       judged.check('nobody promises more than it has', heldBytes + reservedBytes <= capacity, what)
       for (const [cid, { holders }] of pinsKnownTo(peer))
         this.#listed.set(cid, new Set([...(this.#listed.get(cid) ?? []), ...holders]))
@@ -146,10 +146,12 @@ export class PinsWatch {
       const name = side.map((peer) => peer.name).join(' ')
       const upMs = nowMs - Math.max(...side.map((peer) => this.#upSinceMs.get(programOf(peer))!))
       const pins = side.flatMap((peer) => [...pinsKnownTo(peer).values()])
-      const recorded = new Set(pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} of ${cid}`)))
+      const recorded = new Set(
+        pins.flatMap(({ cid, holders }) => holders.map((holder) => `${holder} as a holder of ${cid}`)),
+      )
       const known = upMs === 0 ? undefined : before.get(name)
       const [added] = recorded.difference(known?.recorded ?? recorded)
-      if (known && nowMs > known.knownAtMs) judged.check(isolation, !added, `${name}, cut off, recorded ${added}`)
+      if (known && nowMs > known.knownAtMs) judged.check(isolation, !added, `${name} recorded ${added} while isolated`)
       const knownAtMs = known?.knownAtMs ?? nowMs + (upMs < noticeAfterStartMs ? noticeAfterStartMs : noticeMs)
       this.#minorities.set(name, { knownAtMs, recorded })
     }

@@ -167,7 +167,7 @@ export class Claims {
     if (candidates[0]!.some((cid) => ledger.count(cid) > ledger.excusedFor(cid).length)) judged.add(afterDamage)
     return judged.check(checker, short.includes(undefined), () => {
       const where = Array.from(this.#counted(short[0]!, claim), ({ name }) => name).join(' ') || 'no machine'
-      return `${claim.sentence}, and ${dags.nameOf(short[0]!)} is on ${where}`
+      return `${claim.sentence}, but ${dags.nameOf(short[0]!)} is on ${where}`
     })
   }
 

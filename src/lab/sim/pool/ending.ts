@@ -102,13 +102,15 @@ export class PoolEnding {
   #checkDirectory({ name }: Peer, { options, state, disk }: OpenFolder): void {
     if (options.path === undefined) return
     const { why, missing } = disk.status()
-    const sentence = () => `${name} has not written its state, and misses ${missing.files} files: ${why ?? missing.why}`
+    const sentence = () =>
+      `${name} has not applied the folder's state to its directory, which lacks ${missing.files} files: ${why ?? missing.why}`
     this.#check('written', state.done === state.root, sentence)
   }
 
   #checkStatus({ name }: Peer, status: Replication, { gone, isSafe }: { gone: FileEntry[]; isSafe: boolean }): void {
     const { state, copies, why = '', lost } = status
-    if (isSafe) this.#check('copies', state === 'safe', () => `${name} says '${state}' with ${copies} copies: ${why}`)
+    if (isSafe)
+      this.#check('copies', state === 'safe', () => `${name} reports '${state}' with ${copies} copies: ${why}`)
     // Do not expect content to be reported as lost while a lean machine can serve it from its user's file. That happens
     // when no store has room for it.
     const isServed = ({ cid }: FileEntry) => this.#members.some(({ run }) => run!.program!.store.readable.has(cid))
@@ -119,7 +121,11 @@ export class PoolEnding {
     const truth = `[${current.map(({ path }) => path).sort()}] and ${past.length} versions`
     const said = `[${lost?.paths ?? []}] and ${lost?.versions ?? 0} versions`
     const names = gone.map(({ cid }) => this.#deps.dags.nameOf(cid))
-    this.#check('lost', said === truth, () => `${name} names ${said} as lost ('${state}'); gone are ${truth}: ${names}`)
+    this.#check(
+      'lost',
+      said === truth,
+      () => `${name} reports ${said} as lost ('${state}'); expected ${truth}: ${names}`,
+    )
     this.#judged.add(`${checkers.lost}, when something is`, Number(current.length + past.length > 0))
   }
 
@@ -141,7 +147,7 @@ export class PoolEnding {
     this.#check(
       'lost',
       `${absent}` === `${gone}`,
-      () => `${peer.name} finds ${absent.length} blocks of ${dag.name} lost, and ${gone.length} are`,
+      () => `${peer.name} reports ${absent.length} lost blocks of ${dag.name}; actually lost: ${gone.length}`,
     )
     this.#judged.add(`${checkers.lost}, when something is`, Number(!exists))
     if (!exists) return
@@ -175,7 +181,7 @@ export class PoolEnding {
     const promised = claims.promised(owner, cid)
     const lost = `${what} (${owner}) has lost ${dags.nameOf(cid)}`
     if (wasStored || promised)
-      this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, and no fault hit it`)
+      this.#check('kept', ledger.count(cid, 'destroyed') > 0, () => `${lost}, although no fault destroyed a copy`)
     if (promised)
       this.#check(
         'safe',
@@ -222,7 +228,7 @@ export class PoolEnding {
       if (!this.#deps.dags.blocksOf(...groups, ...(cid ? [CID.parse(cid)] : [])).some((one) => one.equals(removed)))
         continue
       const ruling = peer.pinOrphans({ release: id }).catch(() => peer.pinOrphans({ restore: id }))
-      void this.#deps.users.run(holder, `settles the orphan ${id}`, () => ruling)
+      void this.#deps.users.run(holder, `releases or restores the orphan ${id}`, () => ruling)
     }
   }
 
@@ -262,7 +268,7 @@ export class PoolEnding {
         this.#check(
           'capacity',
           bytes <= capacity,
-          () => `${name} holds ${bytes} bytes for others, and gives ${capacity}`,
+          () => `${name} holds ${bytes} bytes for others, but offers only ${capacity}`,
         )
     }
   }

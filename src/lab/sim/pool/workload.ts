@@ -127,8 +127,11 @@ export class PoolWorkload implements Workload {
     if (roll < 0.55) this.#write(peer, path, isOnDisk)
     else if (roll < 0.67) {
       if (!isOnDisk) this.movedBlindly.add(`${peer.name} ${to}`)
-      void users.call(peer, `renames ${path} to ${to}${isOnDisk ? '' : ' by a call'}`, async ({ folders }, options) =>
-        isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
+      void users.call(
+        peer,
+        `renames ${path} to ${to}${isOnDisk ? '' : ' through the API'}`,
+        async ({ folders }, options) =>
+          isOnDisk ? disk.rename(path, to) : folders.move(poolFolder.name, path, to, options),
       )
     } else if (roll < 0.8)
       void users.call(peer, `deletes ${path}`, async ({ folders }, options) =>
@@ -272,7 +275,7 @@ export class PoolWorkload implements Workload {
     const what = `${isStreamed ? 'streams' : 'pins'} ${dag.name} (${dag.sizeBytes} bytes) with ${copies} copies${expires ? ' for a minute' : ''}`
     const add = (program: PeerProgram): Promise<void> =>
       isStreamed ? program.stream(dag, copies) : program.pin(dag, { copies, offload: elsewhere, ...expiry })
-    const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what} elsewhere` : what, add)
+    const adding = (): Promise<boolean> => users.run(peer, elsewhere ? `${what}, keeping no local copy` : what, add)
     if (!(await this.#note(dag.requests, { peer, copies, expires }, adding))) return
     this.#checkStatusSoon(peer, dag)
     if (elsewhere) await users.run(peer, `offloads ${dag.name}`, (program) => program.offload(dag.root, copies))

@@ -84,7 +84,7 @@ export function lostWrites(judged: Judged, past: Past, { replicas, wiped }: Endi
     if (outcome !== 'done' || kind === 'remove' || isWiped(operation, wiped)) continue
     const known = past.closure(replicas.flatMap(({ owned }) => owned.get(key)?.values ?? []))
     const isRemoved = removals.some((removal) => removal.key === key && past.before(removal.write).has(write))
-    const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or what replaced it`
+    const sentence = `#${id}: ${write} of ${key} was acknowledged by ${acknowledgedBy.join(' ')}; no owner has it or a write that replaced it`
     judge(!known.has(write) && !isRemoved && sentence, key)
   }
 }
@@ -98,7 +98,8 @@ export function falseSiblings(judged: Judged, past: Past, { replicas }: Ending):
     else if (operation.key !== key) judge(`${peer} has ${write} at ${key}; it was written to ${operation.key}`, key)
     else if (operation.outcome === 'failed')
       judge(`${peer} has ${write} of ${key}; its writer was told that it failed`, key)
-    else if (newer !== undefined) judge(`${peer} shows ${write} of ${key} beside ${newer}, which replaced it`, key)
+    else if (newer !== undefined)
+      judge(`${peer} shows ${write} of ${key} as a sibling of ${newer}, which replaced it`, key)
     else
       judge(new Set(values).size < values.length && `${peer} has a sibling of ${key} twice: ${values.join(' ')}`, key)
   }
@@ -127,7 +128,7 @@ export function lostUpdates(judged: Judged, past: Past): void {
     // A write whose answer was lost has succeeded if somebody has read it.
     if (kind !== 'cas' || (outcome !== 'done' && !read.has(write))) continue
     const base = `${key} over ${[...saw].sort().join(' ')}`
-    judge(first.has(base) && `#${first.get(base)} and #${id} both succeeded to set ${base}`, key)
+    judge(first.has(base) && `#${first.get(base)} and #${id} both succeeded in setting ${base}`, key)
     first.set(base, id)
   }
 }
@@ -229,6 +230,6 @@ export function missedByWatchers(judged: Judged, past: Past, { watchers, replica
     for (const [key, { values }] of replicas.find((replica) => replica.peer === peer)?.owned ?? []) {
       const fresh = values.filter((write) => (past.operation(write)?.startMs ?? 0) > sinceMs)
       const missed = [...new Set(fresh).difference(past.closure(shown.get(key) ?? []))].join(' ')
-      if (fresh.length > 0) judge(missed && `the watcher at ${peer} was not shown ${missed} of ${key}`, key)
+      if (fresh.length > 0) judge(missed && `the watcher at ${peer} was not notified of ${missed} of ${key}`, key)
     }
 }

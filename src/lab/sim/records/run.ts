@@ -146,7 +146,7 @@ class RecordsModel extends Model<Program, Operation> {
   #reconfigurations(): ((peer: SimulatedPeer<Program>) => void)[] {
     const { random, cluster } = this
     const move = ({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void => {
-      this.#history.event(`${name} now gives ${capacity} bytes in ${zone}`)
+      this.#history.event(`${name} now offers ${capacity} bytes in ${zone}`)
       run?.program?.move?.({ zone, capacity }).catch(() => {})
     }
     const changeCopies = (): void => {
@@ -190,7 +190,7 @@ class RecordsModel extends Model<Program, Operation> {
       if (this.#isSettled()) break
     }
     await time.run(inTransitMs)
-    this.#history.event('the cluster has come to rest')
+    this.#history.event('the cluster has settled')
   }
 
   #isSettled(): boolean {

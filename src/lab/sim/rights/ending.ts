@@ -122,16 +122,16 @@ export class RightsEnding {
       const late = behind.filter(({ peerId: id = peer.peer, files }) => !(files && changed.includes(id)))
       const reasons = [why, ...late.map(({ machine, why }) => `${machine}: ${why}`)].filter(Boolean).join('; ')
       const isInStep = said === 'in step' || said === 'conflicts' || (behind.length > 0 && reasons === '')
-      this.#check('inStep', isInStep, () => `${peer.name} says '${said}': ${reasons}`)
+      this.#check('inStep', isInStep, () => `${peer.name} reports '${said}': ${reasons}`)
       if (!weakest) continue
-      const claim = `${peer.name} says '${replication.state}' with ${replication.copies} copies`
+      const claim = `${peer.name} reports '${replication.state}' with ${replication.copies} copies`
       const truth = `${weakest.cid} is on [${weakest.holders.map(({ name }) => name)}]`
-      this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, and ${truth}`)
+      this.#check('copies', replication.copies <= weakest.holders.length, () => `${claim}, but ${truth}`)
       const { isSafe, message } = copiesClaimOf(await programOf(peer).peer.status())
       this.#check(
         'verdict',
         !isSafe || weakest.holders.length > 1,
-        () => `${peer.name} says '${message}', and ${truth}`,
+        () => `${peer.name} reports '${message}', but ${truth}`,
       )
       this.#check(
         'safe',
@@ -176,7 +176,7 @@ export class RightsEnding {
       this.#check(
         'kept',
         files.some(({ cid }) => cid.equals(block.cid)),
-        () => `${name} of ${author.name} is not in the folder`,
+        () => `${name}, written by ${author.name}, is not in the folder`,
       )
     }
   }

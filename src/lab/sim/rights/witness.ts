@@ -132,7 +132,7 @@ export class Witness {
       }
       if (!isRejected) continue
       const other = this.#cluster.peers.find((peer) => peer !== author && (inFile(peer) || stored?.names.has(peer)))
-      this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without the right to`)
+      this.#check('rejected', !other, `${other?.name} has ${name}, which ${author.name} wrote without write access`)
     }
   }
 

@@ -94,7 +94,7 @@ export class RightsWorkload implements Workload {
     const replaced = isOnDisk ? disk.tree.get(path) : undefined
     for (const write of witness.writes) write.isReplaced ||= write.author === peer && `${write.block.cid}` === replaced
     if (roll > 0.9)
-      return void users.call(peer, `deletes ${short} in private`, async ({ folders }, options) =>
+      return void users.call(peer, `deletes ${short} in the private folder`, async ({ folders }, options) =>
         isOnDisk ? disk.remove(path) : folders.delete(privateFolder.name, path, options),
       )
     const text = `${marks.private} ${name} `.padEnd(random.unit() < 0.15 ? 20_000 : 300, '.')
@@ -127,7 +127,7 @@ export class RightsWorkload implements Workload {
   }
 
   #assign(peer: Peer, other: Peer, role: Role): Promise<boolean> {
-    return this.stage.users.call(peer, `makes ${other.name} ${role}`, (local, options) =>
+    return this.stage.users.call(peer, `sets the role of ${other.name} to ${role}`, (local, options) =>
       local.role(other.peer, role, options),
     )
   }
@@ -184,10 +184,10 @@ export class RightsWorkload implements Workload {
       first,
       ...this.stage.cluster.peers.filter((peer) => peer !== first && peer !== second && random.unit() < 0.5),
     ]
-    history.event(`${side.map(({ name }) => name).join(' ')} are cut off for a dispute`)
+    history.event(`${side.map(({ name }) => name).join(' ')} are cut off, so that changes of rights conflict`)
     this.stage.cluster.partition(side)
     this.stage.cluster.time.schedule(5_000 + 40_000 * random.unit(), () => {
-      history.event('the links are healed')
+      history.event('the network partition ends')
       this.stage.cluster.fabric.heal()
     })
     for (const [peer, other] of [

@@ -30,7 +30,7 @@ export function scaleLines(balances: readonly Balance[], traffic: readonly Traff
   return [
     ...table([['members', 'records each', 'fullest', 'moved by a join', 'by a loss'], ...ring]),
     '',
-    ...table([['members', 'sent', 'pings', 'connections', 'of a core', 'memory', 'join known', 'loss known'], ...rest]),
+    ...table([['members', 'sent', 'pings', 'connections', 'CPU', 'memory', 'join known', 'loss known'], ...rest]),
     'figures are for one idle member, including its part of the simulated network; known: time until all members know',
   ]
 }
@@ -56,11 +56,11 @@ export function scaleCharts(
 function movedChart(balances: readonly Balance[]): string {
   const points = (of: (balance: Balance) => number) => balances.map((some) => [some.members, of(some)] as const)
   return lineChart({
-    title: 'One more machine: how much must move?',
+    title: 'Data moved when one machine joins',
     explain:
-      'Of 100 copies, those that go to another machine when one joins. Dots: the ring of this program. Line: the share of the new machine, and less is not possible.',
+      'Share of copies that move to another machine. Dots: the ring that potluck uses. Line: the theoretical minimum, which is the share of the new machine.',
     x: { name: 'machines', isLogarithmic: true },
-    y: { name: 'of 100 copies', isLogarithmic: true },
+    y: { name: '% of copies', isLogarithmic: true },
     series: [
       { name: 'hash modulo machines', colour: 4, points: points(({ members }) => 100 * movedByModulo(members)) },
       {
@@ -75,10 +75,10 @@ function movedChart(balances: readonly Balance[]): string {
 
 function tokensChart(tokens: readonly Tokens[]): string {
   return lineChart({
-    title: 'Many places on the ring make loads even',
+    title: 'More virtual nodes balance the load',
     explain:
-      'The fullest of 100 equal machines, against the mean, by the number of places (virtual nodes) that each has. A machine with 100 GB has 256.',
-    x: { name: 'places of each machine', isLogarithmic: true, from: 10 },
+      'Load of the fullest of 100 equal machines relative to the mean, by the number of virtual nodes per machine. A machine with 100 GB has 256.',
+    x: { name: 'virtual nodes per machine', isLogarithmic: true, from: 10 },
     y: { name: 'times the mean', from: 1 },
     series: [{ name: 'fullest machine', colour: 0, points: tokens.map(({ tokens, greatest }) => [tokens, greatest]) }],
   })
@@ -93,11 +93,11 @@ const quorums: readonly (Quorum & { name: string; colour: number })[] = [
 function quorumsChart(seed: number): string {
   const shares = Array.from({ length: 11 }, (_, index) => index / 20)
   return lineChart({
-    title: 'Two of three and two of three always meet',
+    title: 'Read and write quorums of two out of three always overlap',
     explain:
-      'Reads that see what was written a moment before, when three machines keep a record and each is away with some chance. Nobody has told the others yet: the worst case.',
-    x: { name: 'chance that a machine is away', write: (value) => `${Math.round(value * 100)} %` },
-    y: { name: 'of 100 reads', from: 0, to: 100 },
+      'Share of reads that see the preceding write, when three machines store a record and each may be offline. This is the worst case: the write has not propagated beyond its quorum.',
+    x: { name: 'probability that a machine is offline', write: (value) => `${Math.round(value * 100)} %` },
+    y: { name: '% of reads', from: 0, to: 100 },
     series: quorums.map(({ name, colour, ...quorum }) => ({
       name,
       colour,
@@ -109,10 +109,10 @@ function quorumsChart(seed: number): string {
 function trafficChart(traffic: readonly TrafficPoint[]): string {
   const points = (of: (point: TrafficPoint) => number) => traffic.map((point) => [point.members, of(point)] as const)
   return lineChart({
-    title: 'What a member sends to know who is there',
-    explain: 'Bytes a second of one member at rest, by the size of its cluster. Pings keep its connections alive.',
+    title: 'Membership traffic per member',
+    explain: 'Bytes per second sent by one idle member, by cluster size. Pings keep its connections alive.',
     x: { name: 'members', isLogarithmic: true },
-    y: { name: 'bytes a second', from: 0 },
+    y: { name: 'bytes per second', from: 0 },
     series: [
       { name: 'membership', colour: 0, points: points(({ bytesPerSecond }) => bytesPerSecond) },
       { name: 'pings', colour: 4, points: points(({ pingBytesPerSecond }) => pingBytesPerSecond) },

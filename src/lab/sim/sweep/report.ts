@@ -24,9 +24,9 @@ export function sweepLines(results: readonly SweepResult[]): string[] {
   const first = last.newRoots.map(({ firstMs }) => firstMs)
   const all = last.newRoots.map(({ lastMs }) => lastMs)
   return [
-    ...table([['CIDs', 'servers', 'lookups', 'most a cycle', 'streams', 'most a cycle', 'first sweep'], ...rows]),
-    `memory: ${last.memoryBytesPerCid.toFixed(0)} bytes a CID`,
-    `a new root, while others were being announced: known to a first server after ${formatTime(middle(first))} (${formatTime(Math.max(...first))} at most), to all ${limits.dhtReplicas} after ${formatTime(middle(all))}`,
+    ...table([['CIDs', 'servers', 'lookups', 'max/cycle', 'streams', 'max/cycle', 'first sweep'], ...rows]),
+    `memory: ${last.memoryBytesPerCid.toFixed(0)} bytes per CID`,
+    `a root added during a sweep: announced to the first server after ${formatTime(middle(first))} (${formatTime(Math.max(...first))} at most), to all ${limits.dhtReplicas} after ${formatTime(middle(all))}`,
     ...(last.searches === 0
       ? []
       : [
@@ -45,8 +45,8 @@ export function sweepCharts(results: readonly SweepResult[]): Map<string, string
     [
       'sweep-lookups.svg',
       lineChart({
-        title: 'Announcing a million things costs no more than ten thousand',
-        explain: `Lookups to tell ${numeral(servers)} servers of all that one machine has. The sweep works region by region.`,
+        title: 'Lookups needed to announce CIDs',
+        explain: `Lookups to announce all CIDs of one machine to ${numeral(servers)} servers. The sweep works region by region.`,
         x: { name: 'CIDs', isLogarithmic: true },
         y: { name: 'lookups', isLogarithmic: true },
         series: [
@@ -59,7 +59,7 @@ export function sweepCharts(results: readonly SweepResult[]): Map<string, string
       'sweep-holders.svg',
       lineChart({
         title: 'Records outlive the servers that keep them',
-        explain: `How many of the 20 servers nearest to a key have its record, while ${half}. Dots: simulated; line: what the theory expects. One is enough to find it.`,
+        explain: `How many of the 20 servers nearest to a key have its record, while ${half}. Dots: simulated; line: theoretical values. One is enough to find it.`,
         x: { name: 'hours since it was announced', from: 0 },
         y: { name: 'servers', from: 0, to: limits.dhtReplicas },
         series: [
