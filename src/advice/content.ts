@@ -1,12 +1,12 @@
 // Advice about adding, naming and pinning content, and about keeping it from garbage collection.
+import * as commands from './commands.ts'
 
-export const pipeIntoAdd = "to add its output, pipe it into 'potluck add -'"
+export const pipeIntoAdd = `to add its output, pipe it into '${commands.addStdin()}'`
 
-export const listNames = "'potluck name ls' shows all names"
+export const listNames = `'${commands.nameLs()}' shows all names`
 
-export const addBeforeCollecting = "add or fetch them again before you run 'potluck gc'"
+export const addBeforeCollecting = `add or fetch them again before you run '${commands.gc()}'`
 
-export const findRoomForPin =
-  "run 'potluck doctor' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need"
+export const findRoomForPin = `run '${commands.doctor()}' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need`
 
-export const removeAllPins = "'potluck pin rm REF' removes all of these pins"
+export const removeAllPins = `'${commands.pinRm('REF')}' removes all of these pins`

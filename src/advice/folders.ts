@@ -1,25 +1,24 @@
 // Advice about folders as a whole: finding and opening them, access to them, and folders that share a name.
-import { shellWord } from '../base/shell-word.ts'
+import * as commands from './commands.ts'
 
-export const grantFirst = "run 'potluck folder grant NAME MACHINE' for another machine first"
+export const grantFirst = `run '${commands.folderGrant('NAME', 'MACHINE')}' for another machine first`
 
-export const seeStatus = "'potluck folder status' says why"
+export const seeStatus = `'${commands.folderStatus()}' says why`
 
-export const findUnknown =
-  "'potluck folder ls' lists the folders that this machine may read. For a private folder, run 'potluck folder grant NAME MACHINE' on a machine that can write to it; for a removed folder, run 'potluck pin restore NAME'"
+export const findUnknown = `'${commands.folderLs()}' lists the folders that this machine may read. For a private folder, run '${commands.folderGrant('NAME', 'MACHINE')}' on a machine that can write to it; for a removed folder, run '${commands.pinRestore('NAME')}'`
 
-export const seeList = "see 'potluck folder ls'"
+export const seeList = `see '${commands.folderLs()}'`
 
-export const listOrOpen = "'potluck folder ls' shows all folders, and 'potluck folder open NAME' opens one"
+export const listOrOpen = `'${commands.folderLs()}' shows all folders, and '${commands.folderOpen('NAME')}' opens one`
 
 export function closeNamesake(id: string): string {
-  return `Use the other folder on a machine that has it open, or run 'potluck folder close ${id}' first`
+  return `Use the other folder on a machine that has it open, or run '${commands.folderClose(id)}' first`
 }
 
 export function removeNamesake(id: string): string {
-  return `If the open folder was shared by mistake, run 'potluck folder rm ${id}' on an admin machine, which keeps its files; 'potluck folder open NAME PATH' then merges them into the other folder`
+  return `If the open folder was shared by mistake, run '${commands.folderRm(id)}' on an admin machine, which keeps its files; '${commands.folderOpen('NAME', 'PATH')}' then merges them into the other folder`
 }
 
 export function openExisting(name: string, path: string): string {
-  return `'potluck folder open ${shellWord(name)} ${shellWord(path)}' synchronizes this directory with it`
+  return `'${commands.folderOpen(name, path)}' synchronizes this directory with it`
 }

@@ -1,14 +1,14 @@
 // Advice about a folder's history: its versions, snapshots and locks, and the space that they use.
+import * as commands from './commands.ts'
 
-export const raiseLockLimit = "'potluck config lock.max TIME' on each machine changes that limit"
+export const raiseLockLimit = `'${commands.configLockMax('TIME')}' on each machine changes that limit`
 
-export const purgeBucket =
-  "deleted and replaced objects keep their space until an admin runs 'potluck folder purge BUCKET .' (for a deleted bucket, 'potluck pin restore BUCKET' first); or raise 'capacity'"
+export const purgeBucket = `deleted and replaced objects keep their space until an admin runs '${commands.folderPurge('BUCKET', '.')}' (for a deleted bucket, '${commands.pinRestore('BUCKET')}' first); or raise 'capacity'`
 
-export const listVersions = "'potluck folder versions NAME' lists the versions and their times"
+export const listVersions = `'${commands.folderVersions('NAME')}' lists the versions and their times`
 
-export const listSnapshots = "'potluck folder snapshots NAME' lists them"
+export const listSnapshots = `'${commands.folderSnapshots('NAME')}' lists them`
 
-export const undoMassChange = "'potluck folder status' shows how to undo that"
+export const undoMassChange = `'${commands.folderStatus()}' shows how to undo that`
 
-export const seeLocks = "see 'potluck folder locks'"
+export const seeLocks = `see '${commands.folderLocks()}'`

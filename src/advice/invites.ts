@@ -1,24 +1,25 @@
 // Advice about invites: where to get one, and how a machine or a hub gets back into its cluster.
+import * as commands from './commands.ts'
 
 /** The command that creates an invite to readmit a machine with this role. It must not grant a higher role. */
 export function inviteFor(role: string | undefined): string {
-  return role !== undefined && role !== 'admin' ? `potluck invite --role ${role} --once` : 'potluck invite'
+  return role !== undefined && role !== 'admin' ? commands.inviteOnce(role) : commands.invite()
 }
 
 export function readmitOther(role: string | undefined): string {
-  return `run '${inviteFor(role)}' here, and 'potluck join INVITE' on that machine`
+  return `run '${inviteFor(role)}' here, and '${commands.join('INVITE')}' on that machine`
 }
 
 export function readmitSelf(role: string | undefined): string {
-  return `run '${inviteFor(role)}' on a machine that is still in the cluster, and 'potluck join INVITE' here`
+  return `run '${inviteFor(role)}' on a machine that is still in the cluster, and '${commands.join('INVITE')}' here`
 }
 
-export const rejoin = "to rejoin as a new member, run 'potluck join INVITE' with a new invite"
+export const rejoin = `to rejoin as a new member, run '${commands.join('INVITE')}' with a new invite`
 
-export const renewHub = "give the hub a new invite from 'potluck invite --hub'"
+export const renewHub = `give the hub a new invite from '${commands.inviteHub()}'`
 
-export const print = "'potluck invite' prints one"
+export const print = `'${commands.invite()}' prints one`
 
-export const createOnMember = "run 'potluck invite' on a member"
+export const createOnMember = `run '${commands.invite()}' on a member`
 
-export const neededByHub = "the hub needs a new invite from 'potluck invite --hub'"
+export const neededByHub = `the hub needs a new invite from '${commands.inviteHub()}'`

@@ -1,19 +1,20 @@
 // Advice about a cluster's members: their roles, software versions and capacity, and how to remove them.
+import * as commands from './commands.ts'
 
-export const offerSpace = "add a machine with 'potluck invite', or run 'potluck config capacity 10GB' on a member"
+export const offerSpace = `add a machine with '${commands.invite()}', or run '${commands.configCapacity('10GB')}' on a member`
 
-export const findAdmins = "'potluck members' shows the admins"
+export const findAdmins = `'${commands.members()}' shows the admins`
 
-export const leaveOrForgetElsewhere = "run 'potluck leave' here, or 'potluck forget MACHINE' on another machine"
+export const leaveOrForgetElsewhere = `run '${commands.leave()}' here, or '${commands.forget('MACHINE')}' on another machine`
 
-export const list = "'potluck members' lists the members"
+export const list = `'${commands.members()}' lists the members`
 
-export const forgetLost = "remove lost machines with 'potluck forget MACHINE'"
+export const forgetLost = `remove lost machines with '${commands.forget('MACHINE')}'`
 
-export const leave = "'potluck leave' leaves the cluster"
+export const leave = `'${commands.leave()}' leaves the cluster`
 
-export const addAdminFirst = "make another machine an admin first with 'potluck role MACHINE admin'"
+export const addAdminFirst = `make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`
 
 export function upgradeOrForget(outdatedCount: number): string {
-  return `upgrade and start ${outdatedCount === 1 ? 'it' : 'them'}, or run 'potluck forget MACHINE' for a machine that is gone`
+  return `upgrade and start ${outdatedCount === 1 ? 'it' : 'them'}, or run '${commands.forget('MACHINE')}' for a machine that is gone`
 }

@@ -1,7 +1,5 @@
 // Advice for when too few voters are online for a strict operation, or their majority is lost for good.
-import { shellWord } from '../base/shell-word.ts'
-
-const recoverCommand = 'potluck recover --accept-loss'
+import * as commands from './commands.ts'
 
 /**
  * How the `presence` setting contributes to a missing majority: an absent machine has not set it (`unset`), all members
@@ -10,11 +8,9 @@ const recoverCommand = 'potluck recover --accept-loss'
 export type PresenceCause = 'unset' | 'allSleep' | 'restSleep'
 
 const presenceHints: Record<PresenceCause, string> = {
-  unset:
-    "Writes do not wait for a machine on which 'potluck config presence sometimes' was run, if another is always on",
-  allSleep:
-    "Machines that are often off count toward the required majority until you run 'potluck config presence always' on a machine that is always on",
-  restSleep: "To let one machine take over alone, first run 'potluck config presence always' on it",
+  unset: `Writes do not wait for a machine on which '${commands.configPresence('sometimes')}' was run, if another is always on`,
+  allSleep: `Machines that are often off count toward the required majority until you run '${commands.configPresence('always')}' on a machine that is always on`,
+  restSleep: `To let one machine take over alone, first run '${commands.configPresence('always')}' on it`,
 }
 
 /** The machines that a refused operation needed and that did not answer. */
@@ -26,33 +22,35 @@ export interface Absence {
 }
 
 export function startAbsent({ count, names, presence }: Absence): string {
-  if (count === 0) return "try again in a moment; 'potluck recover' says whether a majority is lost"
+  if (count === 0) return `try again in a moment; '${commands.recover()}' says whether a majority is lost`
   const forget =
     count === 1
-      ? `it is gone for good, run 'potluck forget ${shellWord(names)}'`
-      : "they are gone for good, run 'potluck forget MACHINE' for each"
+      ? `it is gone for good, run '${commands.forget(names)}'`
+      : `they are gone for good, run '${commands.forget('MACHINE')}' for each`
   const hint = presence ? `. ${presenceHints[presence]}` : ''
-  return `start ${names}, or if ${forget} and then '${recoverCommand}'${hint}`
+  return `start ${names}, or if ${forget} and then '${commands.recoverAcceptLoss()}'${hint}`
 }
 
 /** The advice when a majority is lost for good. `allSleep`: all members that offer space are often off. */
 export function recover({ allSleep }: { allSleep: boolean }): string {
-  const first = allSleep ? "start all machines, or run 'potluck config presence always' on one of them; then " : ''
-  return `${first}run '${recoverCommand}' ('potluck recover' says what may be lost)`
+  const first = allSleep
+    ? `start all machines, or run '${commands.configPresence('always')}' on one of them; then `
+    : ''
+  return `${first}run '${commands.recoverAcceptLoss()}' ('${commands.recover()}' says what may be lost)`
 }
 
-export const seeRecovery = "see 'potluck recover'"
+export const seeRecovery = `see '${commands.recover()}'`
 
 export function startFounders(names: string | undefined): string {
-  return `start ${names ?? 'the others'}, or run 'potluck forget MACHINE' for each that is gone`
+  return `start ${names ?? 'the others'}, or run '${commands.forget('MACHINE')}' for each that is gone`
 }
 
-export const acceptLoss = "If they are gone for good, run 'potluck recover --accept-loss'"
+export const acceptLoss = `If they are gone for good, run '${commands.recoverAcceptLoss()}'`
 
 export function unblockRecovery({ couldRecoverAlone }: { couldRecoverAlone: boolean }): string {
-  return `start them, or run 'potluck forget MACHINE' for each one that is lost${couldRecoverAlone ? ". After 'potluck config presence always', this machine can recover without them" : ''}`
+  return `start them, or run '${commands.forget('MACHINE')}' for each one that is lost${couldRecoverAlone ? `. After '${commands.configPresence('always')}', this machine can recover without them` : ''}`
 }
 
 export function allowMinorityReads(folder: string): string {
-  return `After 'potluck folder set ${shellWord(folder)} --reads available', reads get the latest state that this machine has`
+  return `After '${commands.folderSetReadsAvailable(folder)}', reads get the latest state that this machine has`
 }

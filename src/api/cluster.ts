@@ -1,6 +1,7 @@
 // Operations on the cluster's members and this peer's connections. `join` and its preview also work without a running
 // peer. Operations that change access to the cluster's content require a token with the `manage` permission.
 
+import * as commands from '../advice/commands.ts'
 import type { Liveness, MemberState } from '../core/member.ts'
 import type { PeerId } from '../core/peer.ts'
 import { type Role, roles } from '../core/rights.ts'
@@ -291,7 +292,7 @@ export const clusterOperations = {
     path: 'join',
     summary: 'Join a cluster with an invite',
     allows: 'manage',
-    positional: positional<[line: string]>({ line: text('the output of `potluck invite`') }),
+    positional: positional<[line: string]>({ line: text(`the output of \`${commands.invite()}\``) }),
     result: joined,
   }),
   joinPreview: operation({

@@ -1,6 +1,7 @@
 // Operations that manage the readers of private folders and recover such folders. All but `hidden` require a
 // token with the `manage` permission.
 
+import * as commands from '../advice/commands.ts'
 import type { PeerId } from '../core/peer.ts'
 import { byName } from './folder-files.ts'
 import { leftOutFiles } from './folder-restore.ts'
@@ -109,7 +110,7 @@ export const accessOperations = {
       'Recover a private folder and its versions from a holder, as a new private folder of this cluster; fails with RECOVERY_INCOMPLETE if only an older state was recovered',
     allows: 'manage',
     positional: positional<[key: string, path: string]>({
-      key: text('the output of `potluck folder key`'),
+      key: text(`the output of \`${commands.folderKey()}\``),
       path: path('local directory; existing files are merged into the folder'),
     }),
     options: {

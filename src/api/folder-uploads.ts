@@ -1,12 +1,13 @@
 // Operations for uploads that resume and skip existing content. The client computes each file's CID, asks which bytes
 // the peer lacks, sends those bytes, and then adds up to 5,000 files to the folder in one change.
+import * as commands from '../advice/commands.ts'
 import { byName, failure, inFolder } from './folder-files.ts'
 import { operation, positional } from './operation.ts'
 import { bytes, count, flag, integer, list, object, optional, type TypeOf, text, word } from './schema.ts'
 
 const identity = {
   file: inFolder,
-  cid: text("the file's CID in the profile unixfs-v1-2025, as 'potluck add --only-hash' prints it"),
+  cid: text(`the file's CID in the profile unixfs-v1-2025, as '${commands.addOnlyHash()}' prints it`),
   size: count('bytes'),
 }
 type Identity = [name: string, file: string, cid: string, size: number]

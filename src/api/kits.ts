@@ -1,6 +1,7 @@
 // Operations on recovery kits. A kit is one key that restores all private folders that can be read on the machine that
 // created the kit. All operations but `list` require a token with the `manage` permission.
 
+import * as commands from '../advice/commands.ts'
 import type { PeerId } from '../core/peer.ts'
 import { finding } from './findings.ts'
 import { recoveredFields } from './folder-access.ts'
@@ -69,7 +70,7 @@ export type KitChecked = TypeOf<typeof checked>
 const restored = object({ ...visited, folders: list(object(recoveredFields)) })
 export type KitRestored = TypeOf<typeof restored>
 
-const key = text('the key that `potluck kit create` printed')
+const key = text(`the key that \`${commands.kitCreate()}\` printed`)
 const from = optional(text('host, host:port or multiaddr of a holder, asked besides those in the key'))
 const byId = positional<[id: string]>({ id: text('the ID of a kit') })
 const changed = object({ ...fields, changed: flag('false if nothing needed to change'), unreached })

@@ -4,9 +4,13 @@ import { platform } from './platform.ts'
 
 /** Quotes a name or path as one argument, and puts `--` before it if it could be mistaken for a flag. */
 export function shellWord(text: string): string {
-  const flagless = text.startsWith('-') ? '-- ' : ''
-  if (/^[\p{L}\p{M}\p{N}_./:@%+,=-]+$/u.test(text)) return flagless + text
+  return (text.startsWith('-') ? '-- ' : '') + shellQuote(text)
+}
+
+/** Quotes text as one argument, for the value of a flag or where the caller places `--` itself. */
+export function shellQuote(text: string): string {
+  if (/^[\p{L}\p{M}\p{N}_./:@%+,=-]+$/u.test(text)) return text
   // cmd has no single quotes, and on Windows a backslash is literal unless a quote follows.
-  if (platform.name === 'win32' && !/["$`]|\\$/.test(text)) return `${flagless}"${text}"`
-  return flagless + (/["$`\\!]/.test(text) ? `'${text.replaceAll("'", "'\\''")}'` : `"${text}"`)
+  if (platform.name === 'win32' && !/["$`]|\\$/.test(text)) return `"${text}"`
+  return /["$`\\!]/.test(text) ? `'${text.replaceAll("'", "'\\''")}'` : `"${text}"`
 }

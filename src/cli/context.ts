@@ -2,12 +2,12 @@
 // peer. That is the running peer if there is one. Otherwise, commands that need only the store open it directly.
 
 import { join } from 'node:path'
+import * as commands from '../advice/commands.ts'
 import type { Peer } from '../api/operations.ts'
 import { systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
 import { systemRandom } from '../base/random.ts'
-import { shellWord } from '../base/shell-word.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
 import { Autostart } from '../peer/autostart/autostart.ts'
@@ -39,7 +39,7 @@ export class Interrupted extends Error {
   }
 }
 
-const byHand = "'potluck start'"
+const byHand = `'${commands.start()}'`
 
 export class Context {
   /** A command may replace this with the home directory of the user who ran sudo, or with one for a friend's copies. */
@@ -124,19 +124,17 @@ export class Context {
       )
   }
 
-  /** The prefix for suggested commands: `potluck`, with `--home` unless this is the default home directory. */
-  get command(): string {
-    return this.home.path === homePath(undefined, process.env)
-      ? 'potluck'
-      : `potluck --home ${shellWord(this.home.path)}`
+  /** The `--home` that suggested commands need; undefined for the default home directory. */
+  get customHome(): string | undefined {
+    return this.home.path === homePath(undefined, process.env) ? undefined : this.home.path
   }
 
   /** The command that starts or restarts the service of this home directory; undefined if none is installed. */
   async serviceCommand(verb: 'start' | 'restart'): Promise<string | undefined> {
     const service = await this.autostart.installed()
     if (service?.runsAsRoot && (process.getuid?.() !== 0 || sudoUser()))
-      return `sudo potluck --home ${shellWord(this.home.path)} service ${verb}`
-    return service && `${this.command} service ${verb}`
+      return `sudo ${commands.inHome(this.home.path, commands.service(verb))}`
+    return service && commands.inHome(this.customHome, commands.service(verb))
   }
 
   /**
@@ -151,7 +149,7 @@ export class Context {
     return /-friend\d*$/.test(this.home.path)
       ? advice.replace(
           /'potluck(?= (start|doctor|status|join|leave|config|disk|verify|gc)\b[^']*'(?! there| on (that|an?) ))/g,
-          () => `'${this.command}`,
+          () => `'${commands.program(this.customHome)}`,
         )
       : advice
   }

@@ -2,6 +2,7 @@
 // error into a message and an exit code.
 
 import { Command, CommanderError } from 'commander'
+import * as commands from '../advice/commands.ts'
 import { stayAwake } from '../base/clock.ts'
 import { codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
@@ -95,11 +96,11 @@ export function program(): Command {
 
 /** Returns the usage error for a subcommand of `folder` that was typed without `folder`, such as `potluck share`. */
 function folderCommandError(root: Command): string | undefined {
-  const [typed] = root.args
+  const [typed = ''] = root.args
   const hasTyped = (parent: Command) => parent.commands.some((command) => command.name() === typed)
   const folder = root.commands.find((command) => command.name() === 'folder')!
   if (hasTyped(root) || !hasTyped(folder)) return undefined
-  return `error: unknown command '${typed}'\n(Did you mean 'potluck folder ${typed}'?)\n`
+  return `error: unknown command '${typed}'\n(Did you mean '${commands.folder(typed)}'?)\n`
 }
 
 const gettingStarted = `

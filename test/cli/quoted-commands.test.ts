@@ -1,6 +1,7 @@
 // Advice must work when it is typed: the commands, flags and settings that messages quote exist.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as commands from '../../src/advice/commands.ts'
 import { program } from '../../src/cli/main.ts'
 import { configKeys } from '../../src/peer/home/config.ts'
 import { readTracked, trackedPaths } from '../tidy/source.ts'
@@ -45,9 +46,25 @@ test('messages quote only commands, flags and settings that exist', async () => 
   const paths = (await trackedPaths()).filter((path) => /^src\/.*\.[jt]s$/.test(path))
   const quoted: { path: string; line: string }[] = []
   for (const path of paths) quoted.push(...quotedIn(await readTracked(path)).map((line) => ({ path, line })))
+  assert.ok(quoted.length > 10)
+  const { inHome: _, ...suggested } = commands
+  for (const [name, make] of Object.entries(suggested))
+    quoted.push({ path: `commands.${name}`, line: make('X', 'X', 'X').replace(/^potluck /, '') })
   assert.ok(quoted.length > 100)
   assert.deepEqual(
     quoted.filter(({ line }) => unknownWords(line).length > 0),
     [],
   )
+})
+
+test('suggested commands quote their operands, the values of flags and the home directory', () => {
+  assert.equal(commands.restoreSnapshot('my photos', '$1'), `potluck folder restore "my photos" --snapshot '$1'`)
+  assert.equal(commands.inHome('/my home', commands.status()), 'potluck --home "/my home" status')
+})
+
+test('a name that starts with a dash follows the flags and a single --', () => {
+  assert.equal(commands.folderSetPrivate('-a'), 'potluck folder set --private -- -a')
+  assert.equal(commands.folderMerge('-a', '-b'), 'potluck folder merge -- -a -b')
+  assert.equal(commands.folderRestoreAt('a', '-b', '1h'), 'potluck folder restore a --at 1h -- -b')
+  assert.equal(commands.restoreSnapshot('a', '-b'), 'potluck folder restore a --snapshot -b')
 })

@@ -318,7 +318,7 @@ test('error codes: a code that is never thrown, or has no exit code, is found', 
 test('a command in a string of the lower components is found, unlike prose, comments and hash domains', () => {
   const sources = files({
     'src/cli/a.ts': "root.command('gc'); root.command('invite')",
-    'src/advice/a.ts': "const a = 'potluck gc'",
+    'src/advice/commands.ts': "const a = 'potluck gc'",
     'src/core/a.ts': "const a = 'potluck invite'",
     'src/content/store/a.ts': 'const a = `run potluck gc now`',
     'src/folders/a.ts': `const a = "run 'potluck " + name`,
@@ -326,6 +326,16 @@ test('a command in a string of the lower components is found, unlike prose, comm
     'src/network/p2p/secrets/invite.ts': "hash('potluck invite')\nconst a = 'potluck invite --hub'",
   })
   finds(suggestedCommands(sources), /core\/a\.ts:1/, /store\/a\.ts:1/, /folders\/a\.ts:1/, /invite\.ts:2/)
+})
+
+test('commands in messages are found in every layer, and those in help are allowed', () => {
+  const sources = files({
+    'src/cli/a.ts': "define(root, { name: 'gc', examples: ['potluck gc'],\naction: () => say('run potluck gc') })",
+    'src/advice/a.ts': "const a = 'potluck gc'",
+    'src/peer/a.ts': "const a = { summary: 'potluck --home DIR gc' }",
+    'src/interfaces/s3/a.ts': `const a = \`\${commands.gc()}\n\${commands.gc}\``,
+  })
+  finds(suggestedCommands(sources), /cli\/a\.ts:2/, /advice\/a\.ts:1/, /peer\/a\.ts:1/, /s3\/a\.ts:2: call/)
 })
 
 test('README: commands that do not exist are found', () => {

@@ -1,6 +1,6 @@
-// Checks that storage, consensus, network and folder code names no command of the CLI. It takes those from src/advice.
+// Checks that messages take the commands that they suggest from src/advice/commands.ts.
 import { commandNames } from './promises.ts'
-import { type Finding, lineOf, nodesOf, type Source } from './source.ts'
+import { type Finding, lineOf, nameOf, nodesOf, type Source, type SyntaxNode } from './source.ts'
 
 /** Hash and signature domains that only look like commands, by file. They are part of formats, and must never change. */
 const domains: Record<string, string> = {
@@ -10,18 +10,49 @@ const domains: Record<string, string> = {
   'src/network/rights/keys.ts': 'potluck folder keys 1\n',
 }
 
+const exempt = [
+  'src/advice/commands.ts',
+  // The browser cannot load src/advice.
+  'src/interfaces/page/',
+  // Benchmarks label their results with commands, and a simulation prints its own flags for a replay.
+  'src/lab/',
+  'src/cli/commands/sim.ts',
+  // The script that it installs names the command that wrote it.
+  'src/peer/autostart/windows-login.ts',
+]
+
+/** The properties and constants of the CLI that hold help text, which stays with its command. */
+const helpNames = new Set(['summary', 'flags', 'examples', 'gettingStarted', 'refHelp'])
+
+function helpIn({ path, program }: Source): SyntaxNode[] {
+  if (!path.startsWith('src/cli/')) return []
+  return nodesOf(program).flatMap(({ node }) => (helpNames.has(nameOf(node.key ?? node.id) ?? '') ? [node] : []))
+}
+
 export function suggestedCommands(sources: Source[]): Finding[] {
   // After a quote, anything counts as a command, even a computed or misspelled one.
-  const command = new RegExp(`'potluck |\\bpotluck (${commandNames(sources).filter(Boolean).join('|')})\\b`)
+  const command = new RegExp(`'potluck |\\bpotluck (--\\w+|${commandNames(sources).filter(Boolean).join('|')})\\b`)
   return sources
-    .filter(({ path }) => /^src\/(core|content|network|folders)\//.test(path))
-    .flatMap((source) =>
-      nodesOf(source.program).flatMap(({ node }) => {
-        const text = node.type === 'TemplateElement' ? (node.value as { cooked: unknown }).cooked : node.value
-        if (typeof text !== 'string' || !command.test(text) || text === domains[source.path]) return []
-        return [
-          `${source.path}:${lineOf(source, node.start)}: this string names a command; move the advice to src/advice`,
-        ]
-      }),
-    )
+    .filter(({ path }) => path.startsWith('src/') && !exempt.some((prefix) => path.startsWith(prefix)))
+    .flatMap((source) => [...spelledOut(source, command), ...uncalled(source)])
+}
+
+function spelledOut(source: Source, command: RegExp): Finding[] {
+  const help = helpIn(source)
+  return nodesOf(source.program).flatMap(({ node }) => {
+    const text = node.type === 'TemplateElement' ? (node.value as { cooked: unknown }).cooked : node.value
+    if (typeof text !== 'string' || !command.test(text) || text === domains[source.path]) return []
+    if (help.some(({ start, end }) => start <= node.start && node.end <= end)) return []
+    return [
+      `${source.path}:${lineOf(source, node.start)}: this string names a command; take it from src/advice/commands.ts`,
+    ]
+  })
+}
+
+/** The type checker accepts a function in a template, where it would print its source code. */
+function uncalled(source: Source): Finding[] {
+  return Array.from(
+    source.text.matchAll(/\$\{(commands\.\w+)\}/g),
+    ({ 1: name, index }) => `${source.path}:${lineOf(source, index)}: call ${name}`,
+  )
 }

@@ -20,7 +20,7 @@ interface Component {
   packages: string[]
 }
 
-const adapted = ['api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
+const adapted = ['advice', 'api', 'base', 'core', 'files', 'folders', 'home', 'http', 'operations']
 const formats = ['multiformats', 'multiformats/*', 'uint8arrays/*']
 const disk = ['node:fs', 'node:fs/promises', 'node:path']
 const inLayer4 = (packages: string[], imports: string[] = ['base', 'core']): Component => ({
@@ -38,7 +38,7 @@ const components: Record<string, Component> = {
     imports: ['advice', 'base'],
     packages: [...formats, '@ipld/dag-cbor', 'ipns', 'node:crypto', '@noble/hashes/*', 'hash-wasm'],
   },
-  api: { layer: 3, imports: ['base', 'core'], packages: [] },
+  api: { layer: 3, imports: ['advice', 'base', 'core'], packages: [] },
   placement: { layer: 3, imports: ['base', 'core'], packages: formats },
   // `chattr` makes a file that is written in place.
   store: inLayer4(['lmdb', 'node:child_process', ...disk]),
@@ -133,7 +133,7 @@ const components: Record<string, Component> = {
   },
   http: {
     layer: 9,
-    imports: ['api', 'base', 'core', 'home', 'operations'],
+    imports: ['advice', 'api', 'base', 'core', 'home', 'operations'],
     packages: [...formats, ...disk, 'fastify', '@fastify/busboy', 'mime', 'sax', 'node:*'],
   },
   sim: {
@@ -158,7 +158,7 @@ const components: Record<string, Component> = {
   },
   gateway: {
     layer: 10,
-    imports: ['base', 'core', 'files', 'home', 'http', 'operations'],
+    imports: ['advice', 'base', 'core', 'files', 'home', 'http', 'operations'],
     packages: [...formats, 'node:crypto', 'node:http'],
   },
   s3: { layer: 10, imports: adapted, packages: [...formats, 'node:*', 'mime', 'hash-wasm'] },

@@ -1,6 +1,7 @@
 // `potluck add`: adds files, directories and streams to the store. Paths are made absolute here, because the running
 // peer that reads them has another working directory.
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { requireName } from '../../content/records/names.ts'
@@ -82,7 +83,7 @@ export const registerAdd: Register = (parent) =>
         if (added.note) output.say(added.note)
         if (before !== null && before !== added.cid && isCid(before))
           output.say(
-            `${name} previously pointed to ${before}, which is still stored; 'potluck pin rm ${before}' unpins it`,
+            `${name} previously pointed to ${before}, which is still stored; '${commands.pinRm(before)}' unpins it`,
           )
         for (const what of leftOut(added, path)) output.say(what)
       }

@@ -1,4 +1,5 @@
 // `potluck alerts`: tests the channels through which this machine sends alerts, or dismisses a problem.
+import * as commands from '../../advice/commands.ts'
 import type { AlertsTested } from '../../api/alerts.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
@@ -29,7 +30,10 @@ export const registerAlerts: Register = (parent) => {
       const failed = tested.channels.filter(({ state }) => state === 'failed')
       if (failed.length > 0) throw new NodeError('ALERT_FAILED', failed.map(line).join('; '))
       if (!tested.channels.some(({ state }) => state === 'sent'))
-        throw new NodeError('ALERT_FAILED', "nothing was sent; 'potluck config alerts.url URL' sets where alerts go")
+        throw new NodeError(
+          'ALERT_FAILED',
+          `nothing was sent; '${commands.configAlertsUrl('URL')}' sets where alerts go`,
+        )
     },
   })
 }

@@ -1,6 +1,7 @@
 // `potluck peers`, `connect`, `invite`, `join` and `rotate`: connecting to other machines and admitting them to the
 // cluster. All but `join` need a running peer.
 
+import * as commands from '../../advice/commands.ts'
 import { inviteFor } from '../../advice/invites.ts'
 import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
@@ -101,7 +102,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
   if (invited.note) output.say(invited.note)
   if (invited.disclosure)
     output.say(
-      `to connect without an open port, run 'potluck config rendezvous public' on each machine here, and invite again. Then ${invited.disclosure}`,
+      `to connect without an open port, run '${commands.configRendezvous('public')}' on each machine here, and invite again. Then ${invited.disclosure}`,
     )
   if (role === 'storage' && zone === undefined)
     output.say(
@@ -112,7 +113,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
     ? 'the invite lets a machine connect and relay'
     : warningOf(invited.role, terms.once ?? invited.grants !== undefined)
   output.say(
-    `run ${hub ? '' : "'potluck setup --invite INVITE' or "}'potluck join INVITE' on the other machine; ${warning}`,
+    `run ${hub ? '' : `'${commands.setupWithInvite()}' or `}'${commands.join('INVITE')}' on the other machine; ${warning}`,
   )
 }
 
@@ -137,7 +138,7 @@ async function warnOfRoles({ peer, output, signal }: OnPeer): Promise<void> {
 
 function grantsText({ grants, expires }: Invited): string {
   if (!grants)
-    return "the invite grants no private folder; for another laptop of yours, use 'potluck invite --folders all'"
+    return `the invite grants no private folder; for another laptop of yours, use '${commands.inviteAllFolders()}'`
   const what =
     grants.length > 0
       ? `access to ${grants.join(', ')}`
@@ -170,13 +171,13 @@ const registerRotate: Register = (parent) =>
         output.say(missedHint(missed, members && inviteFor(role)))
       if (excluded.length === 0)
         output.say(
-          "members can still connect with the old secret for 7 days; 'potluck rotate --exclude MACHINE' excludes a machine immediately",
+          `members can still connect with the old secret for 7 days; '${commands.rotateExclude('MACHINE')}' excludes a machine immediately`,
         )
       for (const line of affectedLines(rotated)) output.say(line)
       output.say(
         excluded.length > 0
-          ? "hubs need a new invite from 'potluck invite --hub'"
-          : "hubs that are connected get their new key by themselves; others need a new invite from 'potluck invite --hub'",
+          ? `hubs need a new invite from '${commands.inviteHub()}'`
+          : `hubs that are connected get their new key by themselves; others need a new invite from '${commands.inviteHub()}'`,
       )
     }),
   })
@@ -185,12 +186,12 @@ function affectedLines({ folders = [], kits = [] }: Rotated): string[] {
   const ofFolders = folders.map(({ id, name = id, recoveryKeys, readers }) => {
     if (readers.length === 0)
       return `the private folder ${name} has no reader left, and opens only with a recovery key or a kit`
-    const keys = `; the recovery key printed on ${recoveryKeys.join(', ')} does not open later changes, so run 'potluck kit create' or 'potluck folder key' on ${readers.join(' or ')}`
+    const keys = `; the recovery key printed on ${recoveryKeys.join(', ')} does not open later changes, so run '${commands.kitCreate()}' or '${commands.folderKey()}' on ${readers.join(' or ')}`
     return `the private folder ${name} gets a new key with its next change${recoveryKeys.length > 0 ? keys : ''}`
   })
   const ofKits = kits.map(
     (id) =>
-      `the recovery kit ${id} gets no new keys: if you have it and nobody else does, run 'potluck kit confirm ${id}' on a remaining reader, and otherwise 'potluck kit revoke ${id}'`,
+      `the recovery kit ${id} gets no new keys: if you have it and nobody else does, run '${commands.kitConfirm(id)}' on a remaining reader, and otherwise '${commands.kitRevoke(id)}'`,
   )
   return [...ofFolders, ...ofKits]
 }

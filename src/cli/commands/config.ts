@@ -1,6 +1,7 @@
 // `potluck config`: shows, explains and changes the settings in config.json. They are defined in
 // src/peer/home/config.ts.
 
+import * as commands from '../../advice/commands.ts'
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { define, type Register } from '../define.ts'
@@ -29,12 +30,13 @@ export const registerConfig: Register = (parent) =>
       const warning = settingWarning(String(key), value)
       if (warning) output.say(`warning: ${warning}`)
       const isAtOnce = configKeys[key as ConfigKey].atOnce
-      const condition = key === 'presence' ? ", if every member runs 0.3.0 or later; 'potluck doctor' checks that" : ''
+      const condition =
+        key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
       output.say(
         isAtOnce
           ? `the setting applies from now on${condition}`
           : await context.adaptAdvice(
-              "the setting applies after the next 'potluck start'; a running peer keeps the old value",
+              `the setting applies after the next '${commands.start()}'; a running peer keeps the old value`,
               'restart',
             ),
       )

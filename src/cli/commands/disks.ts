@@ -1,8 +1,8 @@
 // `potluck disk`: manages the disks on which this machine stores blocks. The commands also work without a running peer.
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { DiskInfo } from '../../api/disks.ts'
 import type { Peer } from '../../api/operations.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
@@ -47,7 +47,7 @@ export const registerDisks: Register = (parent) => {
       await output.result(removed, `${removed.path}  is removed; ${formatSize(removed.moved)} moved`)
       if (removed.lost > 0)
         output.say(
-          `${formatSize(removed.lost)} could not be read; a running peer fetches what other machines have, and 'potluck status' names what is lost`,
+          `${formatSize(removed.lost)} could not be read; a running peer fetches what other machines have, and '${commands.status()}' names what is lost`,
         )
     }),
   })
@@ -75,12 +75,11 @@ async function notesOn(added: DiskInfo & { known: boolean }, peer: Peer, signal:
   const [home, ...others] = await Array.fromAsync(peer.disks.list({ signal }))
   const capacity = Number((await peer.config('capacity')).capacity)
   const isFirst = !added.known && !home!.inUse && others.length === 1
-  const word = shellWord(home!.path)
   return [
     isFirst &&
-      `new blocks no longer go to potluck's home directory; existing blocks stay there until 'potluck disk remove ${word}' moves them`,
+      `new blocks no longer go to potluck's home directory; existing blocks stay there until '${commands.diskRemove(home!.path)}' moves them`,
     added.sharesWith.length > 0 &&
       `this directory is on the same file system as ${added.sharesWith.join(', ')}: they share their free space, and fail together`,
-    `this machine offers ${formatSize(capacity)} to the cluster; 'potluck config capacity SIZE' changes that`,
+    `this machine offers ${formatSize(capacity)} to the cluster; '${commands.configCapacity('SIZE')}' changes that`,
   ].filter((note) => note !== false)
 }

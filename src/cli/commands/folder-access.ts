@@ -2,8 +2,8 @@
 // all its readers are lost.
 
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -13,7 +13,7 @@ import { oneLine } from '../output.ts'
 import { pastFlag } from '../typed-flags.ts'
 
 export const keyAdvice = (name: string): string =>
-  `run 'potluck folder key ${shellWord(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('potluck kit create' prints one key for all private folders)`
+  `run '${commands.folderKey(name)}' and keep the recovery key away from this machine: without a reader or that key, nobody can decrypt the folder ('${commands.kitCreate()}' prints one key for all private folders)`
 
 export function readerLines({ name, readers }: Pick<FolderInfo, 'name' | 'readers'>): string[] {
   if (!readers) return []
@@ -37,7 +37,7 @@ export const registerFolderAccess: Register = (folder) => {
         granted,
         `${granted.peerId} can ${flags.readOnly ? 'read' : 'read and write'} ${granted.name}`,
       )
-      output.say(`on that machine: potluck folder open ${shellWord(granted.name)}`)
+      output.say(`on that machine: ${commands.folderOpen(granted.name)}`)
     }),
   })
   define(folder, {
@@ -50,7 +50,7 @@ export const registerFolderAccess: Register = (folder) => {
       await output.result(revoked, `${revoked.peerId} has no access to ${revoked.name}`)
       if (revoked.changed)
         output.say(
-          "that machine keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('potluck kit ls')",
+          `that machine keeps the files that it has; a recovery key that it printed no longer works, and a kit that it made gets no new keys ('${commands.kitLs()}')`,
         )
       if (!revoked.readers.some(({ recoveryKey }) => recoveryKey))
         output.say(`on a machine that can read the folder, ${keyAdvice(revoked.name)}`)
@@ -65,7 +65,7 @@ export const registerFolderAccess: Register = (folder) => {
       const printed = await peer.folders.key(name, { signal })
       await output.result(printed, printed.key)
       output.say(
-        "keep this recovery key secret and away from this machine, with the address of a machine that stores the folder ('potluck members --json' lists them); 'potluck folder recover' uses both",
+        `keep this recovery key secret and away from this machine, with the address of a machine that stores the folder ('${commands.membersJson()}' lists them); '${commands.folderRecover()}' uses both`,
       )
     }),
   })
@@ -104,7 +104,7 @@ const registerRecover: Register = (folder) =>
         `the recovered folder is a new private folder of this machine's cluster, with a new key; ${keyAdvice(got.name)}`,
       )
       for (const text of leftOutTexts(got)) output.say(oneLine(text))
-      const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see 'potluck folder status'`
+      const unwritten = `not all files are in ${got.path} yet: ${got.unwritten}. The peer has them and keeps trying; see '${commands.folderStatus()}'`
       const lost = lossReasons({ ...got, unwritten: undefined })
       if (got.unwritten !== undefined && lost.length === 0) throw new FilesError('DISK_FAILED', unwritten)
       if (got.unwritten !== undefined) output.say(`warning: ${unwritten}`)
@@ -112,7 +112,7 @@ const registerRecover: Register = (folder) =>
       const altered = got.altered > 0 ? ` (${counted(got.altered, 'block')} arrived altered)` : ''
       throw new NodeError(
         'FILE_MISSING',
-        `${lost.join(' and ')} from this holder${altered}; 'potluck folder status' names lost files. To try another holder, recover again into the same directory`,
+        `${lost.join(' and ')} from this holder${altered}; '${commands.folderStatus()}' names lost files. To try another holder, recover again into the same directory`,
       )
     }),
   })

@@ -1,7 +1,7 @@
 // `potluck folder scan`, `accept` and `revert`, and the lines of `folder status` about the checks of the local disk.
+import * as commands from '../../advice/commands.ts'
 import type { ExistingFiles } from '../../api/folder-held.ts'
 import type { FolderInfo } from '../../api/folders.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { FilesError } from '../../content/files/errors.ts'
 import { counted } from '../../core/units.ts'
 import { define, onPeer, type Register } from '../define.ts'
@@ -67,7 +67,7 @@ export function checkLines(
     ...heldLines(held),
     ...first(warnings.map(({ path, why }) => `warning: ${path}: ${why}`)),
     ...first(localChanges.map(({ path, change }) => `${change} locally: ${path}`)),
-    ...(localChanges.length > 0 ? [`to undo local changes: potluck folder revert ${shellWord(name)}`] : []),
+    ...(localChanges.length > 0 ? [`to undo local changes: ${commands.folderRevert(name)}`] : []),
   ]
   return lines.map((line) => `  ${line}`)
 }
@@ -78,16 +78,15 @@ export function sayExisting(
   name: string,
   { held, conflictCopies, comparing }: ExistingFiles,
 ): void {
-  const folder = shellWord(name)
   if (conflictCopies)
     output.say(`${counted(conflictCopies, 'file')} differed from the folder; each is kept as a conflict copy`)
   for (const line of heldLines(held)) output.say(oneLine(line))
   if (held)
     output.say(
-      `held files stay on this disk: 'potluck folder accept ${folder}' shares them, 'potluck folder revert ${folder}' removes them from the directory`,
+      `held files stay on this disk: '${commands.folderAccept(name)}' shares them, '${commands.folderRevert(name)}' removes them from the directory`,
     )
   if (comparing)
-    output.say(`existing files are still being compared, and none is deleted; see 'potluck folder status ${folder}'`)
+    output.say(`existing files are still being compared, and none is deleted; see '${commands.folderStatus(name)}'`)
 }
 
 function heldLines(held: FolderInfo['held']): string[] {

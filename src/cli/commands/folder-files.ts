@@ -1,6 +1,7 @@
 // `potluck folder put`, `delete`, `undelete`, `mv`, `mkdir` and `settle`: change a folder through the running peer, as
 // from a script or over SSH. If the folder has a local directory, ordinary file tools have the same effect.
 import { basename } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { FileFailure } from '../../api/folder-files.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError, type NodeErrorCode } from '../../peer/home/errors.ts'
@@ -16,7 +17,7 @@ const outcomes = {
   skipped: 'already there',
 } as const
 
-const restoreHint = "run this again, or use 'potluck folder restore'"
+const restoreHint = `run this again, or use '${commands.folderRestore()}'`
 
 const kept = ['copy', 'file', 'both'] as const
 

@@ -1,17 +1,16 @@
 // The confirmation prompt and the messages for making a folder private. The command, `potluck folder set --private`, is
 // defined in folder-set.ts.
 
+import * as commands from '../../advice/commands.ts'
 import type { Affected, Converted } from '../../api/folder-conversion.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { PeerFolders } from '../../api/operations.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
 import type { Output } from '../output.ts'
 import { keyAdvice } from './folder-access.ts'
 
-const lockedText =
-  "the folder's unencrypted copies stay on the machines that store them until its locks expire; see 'potluck folder locks'"
+const lockedText = `the folder's unencrypted copies stay on the machines that store them until its locks expire; see '${commands.folderLocks()}'`
 
 function affectedLine({ kind, name, peerId }: Affected): string {
   if (kind === 'link')
@@ -64,15 +63,15 @@ export function sayConverted(
   output.say(
     conversion.locked
       ? lockedText
-      : `the folder's unencrypted copies are deleted once the encrypted ones are proven; see 'potluck folder status ${shellWord(name)}'`,
+      : `the folder's unencrypted copies are deleted once the encrypted ones are proven; see '${commands.folderStatus(name)}'`,
   )
   if (!isListed) for (const one of affected) output.say(affectedLine(one).trim())
   if (affected.some(({ kind }) => kind === 'key' || kind === 'device'))
     output.say(
-      `an access key or device can use a private folder only if its key names the folder: potluck key create KEY --folder ${shellWord(name)}`,
+      `an access key or device can use a private folder only if its key names the folder: ${commands.keyCreateForFolder('KEY', name)}`,
     )
   if (unasked.length > 0)
-    output.say(`links on ${unasked.join(', ')} could not be checked; 'potluck link ls' there shows them`)
+    output.say(`links on ${unasked.join(', ')} could not be checked; '${commands.linkLs()}' there shows them`)
   output.say(keyAdvice(name))
 }
 
@@ -80,8 +79,7 @@ export function convertingLines({ converting }: Pick<FolderInfo, 'converting'>):
   if (!converting) return []
   const { waitingFor, peers = [], why } = converting
   const texts: Record<typeof waitingFor, string> = {
-    access:
-      "the folder was made private, and this machine is waiting for its keys; if they do not arrive, a machine that can read it must run 'potluck folder grant'",
+    access: `the folder was made private, and this machine is waiting for its keys; if they do not arrive, a machine that can read it must run '${commands.folderGrant()}'`,
     move: 'the folder is being made private',
     copies: 'its unencrypted copies stay until the encrypted ones are proven',
     lost: 'its unencrypted copies stay until the files and versions that cannot be read are found, purged or expired',

@@ -4,11 +4,11 @@
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { HiddenFolder } from '../../api/folder-access.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import type { SetupChange } from '../../api/setup.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { withDownloadConsent } from '../../peer/operations/folders/downloads.ts'
 import { hiddenText, possibleNamesake } from '../../peer/operations/folders/hidden-text.ts'
@@ -86,7 +86,7 @@ export async function offerGranted({ peer, output, signal }: OnPeer): Promise<Se
       mayOffer &&
       (await agrees(oneLine(`Put the folder ${folder.name} in ${path}?`), signal, { byDefault: true })) &&
       (await peer.folders.open(folder.id!, path, { signal }).catch((error) => output.warn(sentenceOf(error))))
-    const command = `potluck folder open ${shellWord(folder.name)} DIRECTORY`
+    const command = commands.folderOpen(folder.name, 'DIRECTORY')
     if (opened) changes.push({ what: 'open', value: opened.path })
     else
       output.say(oneLine(`this machine can read the private folder ${folder.name}; '${command}' puts it on this disk`))

@@ -2,8 +2,8 @@
 // apply only to this machine, and the other settings to all machines.
 
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { formatSize, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -94,11 +94,11 @@ const setFolder = onPeer(async ({ peer, output, signal }, [name = ''], flags) =>
   await output.result(settings, `${settings.name}  ${changed.filter(Boolean).join('; ')}`)
   if (keepMs !== undefined && keepMs < times.folderRetentionGraceMs)
     output.say(
-      `such a short retention period applies only after an hour, in case it was mistyped; 'potluck folder purge ${shellWord(name)} FILE' deletes versions at once`,
+      `such a short retention period applies only after an hour, in case it was mistyped; '${commands.folderPurge(name, 'FILE')}' deletes versions at once`,
     )
   if (lean)
     output.say(
-      "the space is freed after other machines have proven their copies; 'potluck wait' and then 'potluck gc' free it as early as possible",
+      `the space is freed after other machines have proven their copies; '${commands.wait()}' and then '${commands.gc()}' free it as early as possible`,
     )
   if (conversion) sayConverted(output, settings.name, conversion, { isListed })
   if (directory?.left) output.say(`${directory.from} is no longer synchronized, and still has files`)

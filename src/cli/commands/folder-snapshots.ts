@@ -1,8 +1,8 @@
 // `potluck folder snapshot`, `snapshots`, `locks` and `dismiss`, and the lines of `folder status` about snapshots and
 // mass changes (deletions or rewrites of many files). folder-versions.ts restores and compares snapshots.
+import * as commands from '../../advice/commands.ts'
 import type { LockedData, LockedFolderInfo, SnapshotInfo } from '../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../api/folders.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { massChangeText } from '../../peer/operations/folders/mass-change-text.ts'
@@ -33,7 +33,7 @@ export const registerFolderSnapshots: Register = (folder) => {
         const result = await peer.folders.removeSnapshot(name, label, { signal })
         await output.result(result, oneLine(`${result.name}  snapshot ${result.removed.join(', ')} removed`))
         return output.say(
-          "content of the snapshot that is also an earlier version of a file stays until that version expires; 'potluck folder purge' deletes it at once",
+          `content of the snapshot that is also an earlier version of a file stays until that version expires; '${commands.folderPurge()}' deletes it at once`,
         )
       }
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
@@ -41,11 +41,10 @@ export const registerFolderSnapshots: Register = (folder) => {
       await output.result(taken, snapshotLine(taken))
       for (const { message } of taken.unshared ?? [])
         output.say(`warning: the snapshot lacks some changes: ${oneLine(message)}`)
-      const restore = `potluck folder restore ${shellWord(name)} --snapshot ${shellWord(taken.label)}`
       output.say(
         taken.unshared?.length
-          ? `restoring this snapshot would undo those changes too; to get a copy of it instead: ${restore} -o DIR`
-          : `to restore this snapshot: ${restore}`,
+          ? `restoring this snapshot would undo those changes too; to get a copy of it instead: ${commands.copySnapshot(name, taken.label)}`
+          : `to restore this snapshot: ${commands.restoreSnapshot(name, taken.label)}`,
       )
     }),
   })
@@ -57,7 +56,7 @@ export const registerFolderSnapshots: Register = (folder) => {
     action: onPeer(async ({ peer, output, signal }, [name = '']) => {
       const all = await Array.fromAsync(peer.folders.snapshots(name, { signal }))
       for (const one of all) await output.result(one, snapshotLine(one))
-      if (all.length === 0) output.say(`no snapshots; to take one: potluck folder snapshot ${shellWord(name)} LABEL`)
+      if (all.length === 0) output.say(`no snapshots; to take one: ${commands.folderSnapshot(name, 'LABEL')}`)
     }),
   })
   registerLocks(folder)
@@ -127,7 +126,7 @@ export function massChangeLines(name: string, { massChanges = [] }: Pick<FolderI
   return massChanges.flatMap((one) => [
     `  ${massChangeText(name, one).what}`,
     `    to undo it: ${one.undo}`,
-    `    if it was intended: potluck folder dismiss ${shellWord(name)} ${shellWord(one.snapshot)}`,
+    `    if it was intended: ${commands.folderDismiss(name, one.snapshot)}`,
     ...(one.local ? ['    only this machine keeps the state from before that change'] : []),
   ])
 }

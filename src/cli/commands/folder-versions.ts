@@ -2,12 +2,12 @@
 // change comes from the clock of the machine that made it.
 
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { RestoredFolder } from '../../api/folder-restore.ts'
 import type { FolderChange } from '../../api/folders.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -71,16 +71,16 @@ export const registerVersions: Register = (folder) => {
         output.say(
           purged.lockedSnapshots?.includes(label)
             ? `the snapshot ${label} still has earlier content of this path, and cannot be removed until its lock ends`
-            : `the snapshot ${label} still has earlier content of this path; to remove that: potluck folder snapshot ${shellWord(name)} ${shellWord(label)} --remove`,
+            : `the snapshot ${label} still has earlier content of this path; to remove that: ${commands.folderSnapshotRemove(name, label)}`,
         )
       if (purged.objectVersions)
         output.say('the versions that S3 lists were not purged: only an S3 client or a lifecycle rule deletes those')
       if (purged.locked)
         output.say(
-          "content that was in the folder when a lock was set is kept until that lock expires; see 'potluck folder locks'",
+          `content that was in the folder when a lock was set is kept until that lock expires; see '${commands.folderLocks()}'`,
         )
       output.say(
-        "each machine deletes the purged versions at its next garbage collection, which 'potluck gc' starts at once; files that it had moved aside are deleted after ten minutes to a week",
+        `each machine deletes the purged versions at its next garbage collection, which '${commands.gc()}' starts at once; files that it had moved aside are deleted after ten minutes to a week`,
       )
     }),
   })
@@ -207,7 +207,7 @@ async function beforeLast(peer: Peer, name: string, file: string | undefined, si
   if (status?.conflicts.some((conflict) => conflict.file === file))
     throw new NodeError(
       'REQUEST_INVALID',
-      `'${file}' was changed on several machines at once: choose one with 'potluck folder settle', or go back further with --at`,
+      `'${file}' was changed on several machines at once: choose one with '${commands.folderSettle()}', or go back further with --at`,
     )
   const changes = (await Array.fromAsync(peer.folders.versions(name, file, { signal }))).filter(
     ({ suspect }) => !suspect,

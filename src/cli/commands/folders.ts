@@ -2,9 +2,9 @@
 // machine, so local paths can be passed to it.
 
 import { basename, resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { FolderEntry } from '../../api/folder-files.ts'
 import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { mountLine } from '../../peer/mounts/text.ts'
@@ -104,12 +104,11 @@ const registerShare: Register = (folder) => {
       )
       await output.result(shared, `${shared.name}  ${shared.path}`)
       if (shared.note) output.warn(oneLine(`warning: ${shared.note}`))
-      const word = shellWord(shared.name)
       if (flags.private) output.say(keyAdvice(shared.name))
       output.say(
         flags.private
-          ? `to give another machine access: potluck folder grant ${word} MACHINE`
-          : `on another machine: potluck folder open ${word}`,
+          ? `to give another machine access: ${commands.folderGrant(shared.name, 'MACHINE')}`
+          : `on another machine: ${commands.folderOpen(shared.name)}`,
       )
     },
   })
@@ -164,7 +163,7 @@ const registerCreate: Register = (folder) => {
       await output.result(created, `${created.name}  created`)
       if (created.note) output.warn(oneLine(`warning: ${created.note}`))
       if (flags.private) output.say(keyAdvice(created.name))
-      output.say(`to add a file: potluck folder put ${shellWord(created.name)} FILE`)
+      output.say(`to add a file: ${commands.folderPut(created.name, 'FILE')}`)
     }),
   })
 }
@@ -246,7 +245,7 @@ const registerCloseAndRemove: Register = (folder) => {
       const ended = await peer.folders.remove(name, { signal })
       await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
       output.say('the machines free the space of its copies only after 7 days')
-      output.say(`to restore the folder and its versions within 7 days: potluck pin restore ${shellWord(ended.name)}`)
+      output.say(`to restore the folder and its versions within 7 days: ${commands.pinRestore(ended.name)}`)
     }),
   })
 }

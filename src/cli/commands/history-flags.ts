@@ -1,5 +1,6 @@
 // Reads `--at`, `--since` and `--snapshot`. The first two take a time or the label of a snapshot, and refuse a value
 // that is both. Any member can create a snapshot, so a label such as `yesterday` must not silently override a time.
+import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import { codeOf } from '../../base/errors.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -34,7 +35,7 @@ export async function pointInHistory(
   } catch (error) {
     if (isLabel) return { atMs: 0, snapshot: typed }
     if (!all?.length || codeOf(error) !== 'REQUEST_INVALID') throw error
-    const why = `${(error as Error).message}; no snapshot has that label either, as 'potluck folder snapshots' shows`
+    const why = `${(error as Error).message}; no snapshot has that label either, as '${commands.folderSnapshots()}' shows`
     throw new NodeError('REQUEST_INVALID', why, { cause: error })
   }
   if (!isLabel) return { atMs, snapshot: undefined }

@@ -1,7 +1,7 @@
 // `potluck invite --friend NAME`: prints an invite for a friend's machine that will keep encrypted copies. It first
 // offers to make each plain folder private, and to turn on the rendezvous.
+import * as commands from '../../advice/commands.ts'
 import type { InviteOptions } from '../../api/cluster.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, parseNodes } from '../../core/rendezvous.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { checkFriend } from '../../peer/operations/setup/friend.ts'
@@ -19,21 +19,21 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
   await output.result(invited, invited.line)
   if (rotated) sayRotated(output, rotated)
   for (const { name, private: isPrivate } of folders.filter(({ why }) => why === undefined)) {
-    const plain = `stays unencrypted, and gets no copy on your friend's machine until you run 'potluck folder set ${shellWord(name)} --private'`
+    const plain = `stays unencrypted, and gets no copy on your friend's machine until you run '${commands.folderSetPrivate(name)}'`
     output.say(oneLine(`${name} ${isPrivate ? 'is now private' : plain}`))
   }
   if (note) output.say(note)
   if (withoutRendezvous.length > 0) {
     const { rendezvous } = await peer.config('rendezvous')
     output.say(
-      `run 'potluck config rendezvous ${rendezvous}' on ${withoutRendezvous.join(', ')} too, to reach your friend while this machine is off`,
+      `run '${commands.configRendezvous(String(rendezvous))}' on ${withoutRendezvous.join(', ')} too, to reach your friend while this machine is off`,
     )
   }
   output.say(
-    "your friend runs 'potluck setup --invite INVITE' while this machine is on; send the invite privately: it admits one machine",
+    `your friend runs '${commands.setupWithInvite()}' while this machine is on; send the invite privately: it admits one machine`,
   )
   output.say(
-    "after that, print a recovery kit with 'potluck kit create', so that you can restore from your friend's machine",
+    `after that, print a recovery kit with '${commands.kitCreate()}', so that you can restore from your friend's machine`,
   )
   const failures = folders.flatMap(({ name, why }) => (why === undefined ? [] : `${name} was not made private: ${why}`))
   if (failures.length > 0) throw new NodeError('SETUP_INCOMPLETE', `the invite is valid, but ${failures.join('; ')}`)
@@ -48,7 +48,7 @@ async function askFor(
   const convert: string[] = []
   if (folders.length > 0)
     tell(
-      "only private folders go to a friend. Making one private cannot be undone, and machines that join later need 'potluck invite --folders' to read it",
+      `only private folders go to a friend. Making one private cannot be undone, and machines that join later need '${commands.inviteFolders()}' to read it`,
     )
   for (const { name, conversion, why } of folders) {
     const ends = conversion ? consequenceLines(conversion) : [`  that is not possible now: ${why}`]

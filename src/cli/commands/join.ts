@@ -1,8 +1,8 @@
 // `potluck join`: joins a cluster, and reports which of this machine's data its members can then read. It works with or
 // without a running peer.
 
+import * as commands from '../../advice/commands.ts'
 import type { Joined, Visible } from '../../api/cluster.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { counted, givenSize } from '../../core/units.ts'
 import { adviceOn, suggestPresence } from '../../peer/health/presence/advice.ts'
 import { hasBattery } from '../../peer/health/presence/battery.ts'
@@ -35,9 +35,9 @@ export const registerJoin: Register = (parent) =>
       const joined = await peer.join(line, { signal })
       const next = joined.connected
         ? 'this peer is now in the cluster'
-        : "'potluck start' will connect this peer to the cluster"
+        : `'${commands.start()}' will connect this peer to the cluster`
       await output.result(joined, await context.adaptAdvice(`joined; ${next}`))
-      if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.command)
+      if (!isHub) await sayJoined({ peer, output, signal }, joined, joined.zone && context.customHome)
     },
   })
 
@@ -49,21 +49,24 @@ export async function agreeToRendezvous({ peer, output, signal }: OnPeer, line: 
   if ((await agrees('use the rendezvous?', signal)) === false) await peer.config('rendezvous', 'off')
 }
 
-export async function sayJoined({ peer, output }: OnPeer, joined: Joined, command = 'potluck'): Promise<void> {
-  if (joined.rendezvous) output.say(`the rendezvous is on; '${command} config rendezvous off' turns it off`)
+export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?: string): Promise<void> {
+  if (joined.rendezvous)
+    output.say(`the rendezvous is on; '${commands.inHome(home, commands.configRendezvous('off'))}' turns it off`)
   if (joined.keptRole)
-    output.say(`this machine keeps its role, ${joined.keptRole}; 'potluck role' on an admin changes that`)
+    output.say(`this machine keeps its role, ${joined.keptRole}; '${commands.role()}' on an admin changes that`)
   if (joined.zone)
-    output.say(`this machine is now in zone '${joined.zone}'; '${command} config zone NAME' changes that`)
+    output.say(
+      `this machine is now in zone '${joined.zone}'; '${commands.inHome(home, commands.configZone('NAME'))}' changes that`,
+    )
   for (const text of joinedLines(joined)) output.say(text)
   const { capacity = 0 } = await peer.config('capacity')
   if (Number(capacity) > 0)
     output.say(
-      `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${command} config capacity 20GB' sets another limit`,
+      `this machine may now fetch up to ${givenSize(Number(capacity))} to keep for the others; '${commands.inHome(home, commands.configCapacity('20GB'))}' sets another limit`,
     )
   // Read all settings instead of asking for `presence` by name, which a running peer of an earlier release lacks.
   if ((await peer.config()).presence === '')
-    output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), command))
+    output.say(adviceOn(suggestPresence({ hasBattery: await hasBattery() }), home))
 }
 
 const turnsOn = 'this invite turns on the rendezvous, which connects machines in different houses without an open port:'
@@ -81,7 +84,7 @@ function visibleLines({ folders, pins, names, keys }: Visible, members: readonly
     ...(things.length > 0 ? [`${whom} can read and change: ${things.join('; ')}`] : []),
     ...(keys > 0
       ? [
-          "an access key of this machine that is not limited to folders also opens the cluster's plain folders; see 'potluck key ls'",
+          `an access key of this machine that is not limited to folders also opens the cluster's plain folders; see '${commands.keyLs()}'`,
         ]
       : []),
   ].map(oneLine)
@@ -91,9 +94,9 @@ function joinedLines({ visible, members, renamed }: Joined): string[] {
   if (!visible) return []
   const apart = renamed?.map(
     ({ from, to }) =>
-      `the cluster has another folder ${from}, so this machine's is now ${to}; 'potluck folder merge ${shellWord(to)} ${shellWord(from)}' merges them`,
+      `the cluster has another folder ${from}, so this machine's is now ${to}; '${commands.folderMerge(to, from)}' merges them`,
   ) ?? [
-    "a folder whose name is already used in the cluster is kept separately under a new name; 'potluck folder ls' will show it",
+    `a folder whose name is already used in the cluster is kept separately under a new name; '${commands.folderLs()}' will show it`,
   ]
   return [...visibleLines(visible, members), ...(visible.folders.length > 0 ? apart.map(oneLine) : [])]
 }

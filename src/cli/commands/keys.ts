@@ -1,4 +1,5 @@
 // `potluck key`: access keys for S3, WebDAV, Kubo's RPC and the Pinning Service API.
+import * as commands from '../../advice/commands.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import { define, onPeer, type Register } from '../define.ts'
 
@@ -52,7 +53,7 @@ export const registerKeys: Register = (parent) => {
         `${kept.name}  ${kept.changed ? `works again, for ${scopeOf(kept)}` : 'has not been disabled, so nothing was changed; run this command after its machine is forgotten'}`,
       )
       if (kept.changed)
-        output.say("whoever has the lost machine's disk may know its secret; 'potluck key rm' revokes it")
+        output.say(`whoever has the lost machine's disk may know its secret; '${commands.keyRm()}' revokes it`)
     }),
   })
   define(key, {

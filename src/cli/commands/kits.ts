@@ -3,8 +3,8 @@
 
 import { resolve } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
+import * as commands from '../../advice/commands.ts'
 import type { KitChecked, KitCreated, KitInfo } from '../../api/kits.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { disclosureOf, isRendezvous, nodesIn } from '../../core/rendezvous.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -31,13 +31,13 @@ export const registerKits: Register = (parent) => {
       const made = await peer.kits.create({ signal })
       await output.result(made, pageOf(made, { isForPaper: !process.stdout.isTTY }))
       output.say(
-        "no machine keeps this key: print it now, store it outside your house, and try it with 'potluck kit check'",
+        `no machine keeps this key: print it now, store it outside your house, and try it with '${commands.kitCheck()}'`,
       )
       if (made.folders.length === 0)
         output.say('this machine has access to no private folder yet, and a recovery kit covers only private folders')
       if (made.localOnly)
         output.say(
-          "warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see 'potluck config rendezvous'",
+          `warning: no other machine has an address that is known to work from everywhere, so a restore may need --from and the holder's address; see '${commands.configRendezvous()}'`,
         )
       sayUnreached(output, made.unreached, 'cannot be used to restore with this kit')
     }),
@@ -99,14 +99,14 @@ const registerCheck: Register = (kit) =>
       await output.result(checked, [`the kit ${id} restores ${counted(folders.length, 'folder')}`, ...lines].join('\n'))
       if (state === 'unconfirmed')
         output.say(
-          `warning: the kit gets no new folder keys until a machine that can still read the folders runs 'potluck kit confirm ${id}'`,
+          `warning: the kit gets no new folder keys until a machine that can still read the folders runs '${commands.kitConfirm(id)}'`,
         )
       if (folders.length === 0) output.say('warning: the holders have no private folder yet')
       for (const { message } of checked.unshared ?? [])
         output.say(`warning: a restore would lack some changes: ${oneLine(message)}`)
       for (const { name, private: isPrivate } of checked.uncovered)
         output.say(
-          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? "'potluck kit create' here makes one that opens it" : `it is not private; see 'potluck folder set ${shellWord(name)} --private'`}`,
+          `warning: this machine's folder ${oneLine(name)} is not in the kit: ${isPrivate ? `'${commands.kitCreate()}' here makes one that opens it` : `it is not private; see '${commands.folderSetPrivate(name)}'`}`,
         )
       sayRest(output, checked)
     }),
@@ -147,7 +147,7 @@ const registerRestore: Register = (kit) =>
       sayRest(output, got)
       if (got.folders.length > 0)
         output.say(
-          "the restored folders are new private folders of this machine's cluster; give them copies elsewhere, and run 'potluck kit create' for a new kit",
+          `the restored folders are new private folders of this machine's cluster; give them copies elsewhere, and run '${commands.kitCreate()}' for a new kit`,
         )
     }),
   })
@@ -190,7 +190,7 @@ function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: Ki
     `made on ${machine ?? maker}, ${created.slice(0, 10)}`,
     confirmedBy.length > 0 && `confirmed on ${confirmedBy.join(', ')}`,
     folders.length > 0 && `opens ${folders.join(', ')}`,
-    state === 'unconfirmed' && `needs 'potluck kit confirm ${id}' on a machine that can still read the folders`,
+    state === 'unconfirmed' && `needs '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
   ]
   return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`
 }
@@ -210,7 +210,7 @@ export function pageOf({ id, key, machine, maker, created, holders }: KitCreated
     ...rows,
     '',
     "To restore, install Node.js, and run 'npm run install:command' in a clone of the",
-    "potluck repository. Run 'potluck start', then: potluck kit restore 'KEY' DIR",
+    `potluck repository. Run '${commands.start()}', then: ${commands.kitRestoreFromPaper()}`,
     'KEY is the text above, or that of the QR code. Its first line is enough if you',
     "add --from and the address of a holder. The holders' addresses were:",
     ...holders.map(({ peerId, address }) => `  ${isRendezvous(address) ? 'the rendezvous' : address}  ${peerId}`),

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'
 import { renderUnicodeCompact } from 'uqr'
+import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
@@ -124,7 +125,7 @@ async function refOfPath(
   if (folder)
     return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')
   if (upload)
-    throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; 'potluck folder share' makes one`)
+    throw new NodeError('REF_NOT_FOUND', `'${path}' is not in a shared folder; '${commands.folderShare()}' makes one`)
   // No pin is needed: the link protects the content from garbage collection.
   return (await peer.add(path, { ...options, pin: false })).cid
 }
@@ -159,6 +160,6 @@ function line(link: LinkInfo): string {
 
 function about(link: LinkInfo): string {
   const { opens, expires, note } = link
-  const end = expires === null ? "'potluck link rm' revokes it" : `it expires ${timeOf(expires)}`
+  const end = expires === null ? `'${commands.linkRm()}' revokes it` : `it expires ${timeOf(expires)}`
   return `the link ${link.upload ? '' : 'shows '}${shows(link)}; ${end}\nit opens ${whom[opens]}${note === undefined ? '' : `: ${note}`}`
 }

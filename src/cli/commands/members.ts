@@ -1,6 +1,7 @@
 // `potluck members`, `role`, `leave` and `forget`: list the members of the cluster, change their roles and remove them.
 // All need a running peer.
 
+import * as commands from '../../advice/commands.ts'
 import type { MemberInfo, RoleChanged } from '../../api/cluster.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
@@ -10,8 +11,7 @@ import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { sayRotated } from './rotation-text.ts'
 
-const accessKeysEnded =
-  "access keys created on that machine no longer work; 'potluck key ls' on a member marks them, and 'potluck key create NAME' makes a new one"
+const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, and '${commands.keyCreate('NAME')}' makes a new one`
 
 export const registerMembers: Register = (parent) => {
   define(parent, {
@@ -44,7 +44,7 @@ export const registerMembers: Register = (parent) => {
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
       if (left.short)
         output.say(
-          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run 'potluck invite' on one of them to add a machine`,
+          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run '${commands.invite()}' on one of them to add a machine`,
         )
     }),
   })
@@ -60,17 +60,17 @@ export const registerMembers: Register = (parent) => {
       if (forgotten.hub)
         return output.say('this machine no longer keeps dialing that hub; other machines that know it still do')
       output.say(
-        "the forgotten machine still has the cluster's secret, or as a storage machine its network key: 'potluck rotate --exclude PEER' excludes it",
+        `the forgotten machine still has the cluster's secret, or as a storage machine its network key: '${commands.rotateExclude('PEER')}' excludes it`,
       )
       output.say(
         'if that machine could read private folders, the recovery keys that it printed do not open later changes',
       )
       output.say(
-        "recovery kits made on that machine get no new keys until a reader confirms them; 'potluck kit ls' shows them",
+        `recovery kits made on that machine get no new keys until a reader confirms them; '${commands.kitLs()}' shows them`,
       )
       if (acceptLoss)
         output.say(
-          "a private folder that only that machine could read now opens only with its recovery key ('potluck folder recover') or a recovery kit ('potluck kit restore')",
+          `a private folder that only that machine could read now opens only with its recovery key ('${commands.folderRecover()}') or a recovery kit ('${commands.kitRestore()}')`,
         )
       output.say(accessKeysEnded)
     }),
@@ -93,7 +93,7 @@ const registerRole: Register = (parent) =>
 
 function demotionWarnings({ role, previous }: RoleChanged): string[] {
   if (role === previous || role === 'admin' || previous === 'storage') return []
-  const invites = "reusable invites that the machine knows still work until you run 'potluck rotate'"
+  const invites = `reusable invites that the machine knows still work until you run '${commands.rotate()}'`
   if (role === 'member') return [invites]
   return [
     'that machine keeps the files and keys that it already had; recovery keys that it printed do not open later changes',

@@ -1,5 +1,6 @@
 // `potluck mount` and `potluck unmount`. Listing and unmounting also work while no peer runs.
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { expandPath } from '../../peer/home/local-path.ts'
@@ -9,7 +10,7 @@ import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 const list = onReadingPeer('mount', async ({ peer, output, signal }) => {
   const all = await Array.fromAsync(peer.mounts.list({ signal }))
   for (const one of all) await output.result(one, mountLine(one))
-  if (all.length === 0) output.say("no folder is mounted; 'potluck mount NAME DIR' mounts one")
+  if (all.length === 0) output.say(`no folder is mounted; '${commands.mount('NAME', 'DIR')}' mounts one`)
 })
 
 const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) => {
@@ -18,7 +19,7 @@ const add = onPeer(async ({ peer, output, signal }, [name = '', path], flags) =>
   const { capacity } = await peer.config('capacity')
   if (capacity)
     output.say(
-      `this machine still stores copies for the cluster, up to ${formatSize(Number(capacity))}; on a small disk, 'potluck config capacity 0' leaves them to the others`,
+      `this machine still stores copies for the cluster, up to ${formatSize(Number(capacity))}; on a small disk, '${commands.configCapacity('0')}' leaves them to the others`,
     )
 })
 

@@ -2,8 +2,8 @@
 // is shown with all its values. Every value has a version, with which a script can make a write conditional. This file
 // also has `potluck recover`, which resumes strict operations after a majority is lost.
 
+import * as commands from '../../advice/commands.ts'
 import type { NameInfo, NamePolicy } from '../../api/names.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import { parseLevel, parsePolicy, requireValue } from '../../content/records/names.ts'
 import { limits } from '../../core/limits.ts'
@@ -110,7 +110,10 @@ function registerSetAndGet(name: Parameters<Register>[0]): void {
       const { output, signal } = context
       const { merge } = flags as Flags
       if ((text === undefined) === (merge === undefined))
-        throw new NodeError('REQUEST_INVALID', 'give a value: potluck name set NAME VALUE, or NAME --merge VALUE')
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `give a value: ${commands.nameSet('NAME', 'VALUE')}, or NAME --merge VALUE`,
+        )
       const value = await givenValue(merge ?? text!)
       await using peer = await context.runningPeer()
       const options = { ...writing(flags), merge: merge !== undefined, signal }
@@ -192,7 +195,7 @@ function registerPolicy(name: Parameters<Register>[0]): void {
       if (prefix === 'strict' || prefix === 'available')
         throw new NodeError(
           'REQUEST_INVALID',
-          `the prefix is missing; for all names write: potluck name policy '' ${prefix}`,
+          `the prefix is missing; for all names write: ${commands.namePolicyForAll(prefix)}`,
         )
       const all = await Array.fromAsync(peer.names.policies({ signal }))
       const shown =
@@ -216,7 +219,7 @@ function registerRecover(parent: Parameters<Register>[0]): void {
       const members = recovery.lost.join(', ') || 'the forgotten members'
       const risk = `writes that reached only ${members} may be lost: a name can return to an earlier value, and a lock can be granted twice`
       if (!recovery.recovered)
-        throw new NodeError('REQUEST_INVALID', `${risk}. To continue, run 'potluck recover --accept-loss'`)
+        throw new NodeError('REQUEST_INVALID', `${risk}. To continue, run '${commands.recoverAcceptLoss()}'`)
       output.say(risk)
       await output.result(recovery, 'strict operations now continue among the remaining members')
     }),
@@ -245,9 +248,7 @@ function writing(flags: Record<string, unknown>) {
 function line({ name, value, conflicts, acks, wanted }: NameInfo): string {
   const counted = wanted > 0 ? `  (${acks} of ${wanted})` : ''
   const others = conflicts.map((other) => `\n  conflicts with  ${other ?? '(removed)'}`).join('')
-  // `shellWord` puts `--` before a name that starts with a dash. No flag can follow `--`, so `--merge` then goes first.
-  const words = name.startsWith('-') ? `--merge VALUE ${shellWord(name)}` : `${shellWord(name)} --merge VALUE`
-  const advice = conflicts.length > 0 ? `\n  choose with 'potluck name set ${words}'` : ''
+  const advice = conflicts.length > 0 ? `\n  choose with '${commands.nameSetMerge(name)}'` : ''
   return `${name}  ${value ?? '(removed)'}${counted}${others}${advice}`
 }
 
@@ -263,12 +264,12 @@ async function givenValue(text: string): Promise<string> {
     if (bytes > limits.recordValueBytesMax)
       throw new RecordsError(
         'VALUE_TOO_LARGE',
-        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has more; 'potluck add -' stores larger content`,
+        `a value may have at most ${limits.recordValueBytesMax} bytes and this one has more; '${commands.addStdin()}' stores larger content`,
       )
   }
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces))
   } catch {
-    throw new NodeError('REQUEST_INVALID', "the value is not text in UTF-8; 'potluck add -' keeps any bytes")
+    throw new NodeError('REQUEST_INVALID', `the value is not text in UTF-8; '${commands.addStdin()}' keeps any bytes`)
   }
 }

@@ -1,6 +1,7 @@
 // `potluck pin`: manages which content the cluster keeps, and in how many copies. A pin is added only once all its
 // blocks are on this machine, so content that is listed as held was complete when it was pinned.
 
+import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize } from '../../core/units.ts'
@@ -47,13 +48,13 @@ export const registerPins: Register = (parent) => {
           ...(force === true && { force: true }),
           signal,
         })
-        const until = now === true ? '' : `; for 7 days 'potluck pin restore ${unpinned.cid}' brings it back`
+        const until = now === true ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
         await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
       }
       output.say(
         now === true
-          ? "each machine frees the space at its next garbage collection, which 'potluck gc' starts at once"
-          : "the space is freed after 7 days; 'potluck pin rm --now' skips the trash",
+          ? `each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`
+          : `the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`,
       )
     }),
   })

@@ -1,5 +1,6 @@
 // `potluck risk`: what would be lost if a machine died now, and what to do about it. It turns the typed report into
 // sentences.
+import * as commands from '../../advice/commands.ts'
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { counted, describeDuration, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -81,8 +82,8 @@ function describe(
 ): [what: string, advice?: string] {
   const elsewhere = isZone ? 'in another zone' : 'on another machine'
   const addOne = isZone
-    ? "add a machine in another house with 'potluck invite --zone NAME'; 'potluck status' then lists any content that is not copied there"
-    : "add a machine with 'potluck invite', and keep 'potluck config copies' at 2 or more"
+    ? `add a machine in another house with '${commands.inviteToZone()}'; '${commands.status()}' then lists any content that is not copied there`
+    : `add a machine with '${commands.invite()}', and keep '${commands.configCopies()}' at 2 or more`
   const hasCandidate = obstacles.some(({ reason }) => reason !== 'lean')
   const advice = hasCandidate ? '' : addOne
   const exposed = (word: string): [string, string] => [
@@ -91,23 +92,26 @@ function describe(
   ]
   const texts: Record<RiskFinding['kind'], [string, string?]> = {
     files: unreadable
-      ? [`${counted(count, 'file')} cannot be read even now`, hasCandidate ? '' : "'potluck status' says what to do"]
+      ? [
+          `${counted(count, 'file')} cannot be read even now`,
+          hasCandidate ? '' : `'${commands.status()}' says what to do`,
+        ]
       : exposed('file'),
     versions: exposed('earlier version'),
     pins: exposed('pin'),
     names: exposed('name'),
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
     changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
-    staged: ['changes in a mount are not shared yet', "close the files in it, and run 'potluck wait'"],
+    staged: ['changes in a mount are not shared yet', `close the files in it, and run '${commands.wait()}'`],
     unscanned: [
       'changes on the disk have not all been read yet',
-      "check again once 'potluck folder status' shows that the scan has finished",
+      `check again once '${commands.folderStatus()}' shows that the scan has finished`,
     ],
     paused: [
       'changes on the disk are not being read',
-      "see 'potluck folder status'; 'potluck folder resume' ends a pause",
+      `see '${commands.folderStatus()}'; '${commands.folderResume()}' ends a pause`,
     ],
-    unshareable: [`${counted(count, 'file')} cannot be shared`, "'potluck folder status' gives the reasons"],
+    unshareable: [`${counted(count, 'file')} cannot be shared`, `'${commands.folderStatus()}' gives the reasons`],
     localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],
     records: [`${counted(count, 'record')} of folders and pins without a current copy ${elsewhere}`, addOne],
     soleReader: [
@@ -115,16 +119,16 @@ function describe(
         ? 'no other reader of this private folder is online'
         : `no ${isZone ? 'machine in another zone' : 'other machine'} can read ${folder === undefined && isZone ? 'one of the private folders' : 'this private folder'}, ${severity === 'loss' ? (paper === 'outdated' ? 'and no recovery kit has the current address of a copy that would survive' : 'and no recovery key of it was ever printed') : `so its recovery key ${kits ? 'or a kit ' : ''}is the only way to restore it`}`,
       kits
-        ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with 'potluck kit check'`
+        ? `keep the page of the kit ${kits.join(' or ')} elsewhere, and try it with '${commands.kitCheck()}'`
         : paper === 'unrecorded'
-          ? "there is no record that its recovery key was printed: try the key that you keep with 'potluck folder recover' on another machine, or print a kit with 'potluck kit create'"
-          : "keep the page of 'potluck kit create' or the output of 'potluck folder key' elsewhere, or add a reader with 'potluck folder grant'",
+          ? `there is no record that its recovery key was printed: try the key that you keep with '${commands.folderRecover()}' on another machine, or print a kit with '${commands.kitCreate()}'`
+          : `keep the page of '${commands.kitCreate()}' or the output of '${commands.folderKey()}' elsewhere, or add a reader with '${commands.folderGrant()}'`,
     ],
     soleAdmin: [
       severity === 'unknown'
         ? 'no other admin is online'
         : `${isZone ? 'all admins are in that zone' : 'that machine is the only admin'}: nobody could invite, forget or change roles any more`,
-      "make another machine of your own an admin with 'potluck role MACHINE admin'",
+      `make another machine of your own an admin with '${commands.role('MACHINE', 'admin')}'`,
     ],
     unchecked: ['not everything could be checked'],
     remote: isZone
@@ -132,7 +136,7 @@ function describe(
           'the disks and private folders of other machines in that zone are not known to be safe',
           obstacles.length > 0 ? '' : 'run this command on one of them',
         ]
-      : ['the disks and private folders of that machine cannot be checked from here', "run 'potluck risk' there"],
+      : ['the disks and private folders of that machine cannot be checked from here', `run '${commands.risk()}' there`],
   }
   return texts[kind]
 }
@@ -142,11 +146,11 @@ function obstacleText({ reason, machine, peerId }: Obstacle): string {
   return {
     offline: `${name} is offline: start it`,
     copying: `${name} is still copying or verifying: check again later`,
-    unproven: `${name} may have a copy, but it has not been proven recently: run 'potluck doctor' there`,
-    full: `${name} has no room: 'potluck doctor' there shows whether its capacity is reached or a disk is full or missing`,
+    unproven: `${name} may have a copy, but it has not been proven recently: run '${commands.doctor()}' there`,
+    full: `${name} has no room: '${commands.doctor()}' there shows whether its capacity is reached or a disk is full or missing`,
     lean: `the files on ${name} do not count, because the folder is lean or partial there`,
     untracked: 'no machine that is online tracks these copies: start the others',
-    plain: `${name} is a storage machine, and keeps only private folders: run 'potluck folder set NAME --private'`,
+    plain: `${name} is a storage machine, and keeps only private folders: run '${commands.folderSetPrivate('NAME')}'`,
     exposed: `${name} also has data that is not known to be safe: run this command on ${name} for details`,
     silent: `${name} gave no answer: start it, or update it if it runs an earlier release`,
   }[reason]

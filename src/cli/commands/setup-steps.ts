@@ -3,11 +3,11 @@
 
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { Status } from '../../api/peer.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../api/setup.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { CodedError } from '../../base/errors.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import { lingerWarning } from '../../peer/autostart/autostart.ts'
 import { readSettings } from '../../peer/home/config.ts'
@@ -36,7 +36,7 @@ export async function setUp(context: Context, flags: SetupOptions): Promise<void
   if (owner)
     throw new NodeError(
       'REQUEST_INVALID',
-      `${context.home.path} is for ${owner.name}: run 'potluck setup' as that user, without sudo`,
+      `${context.home.path} is for ${owner.name}: run '${commands.setup()}' as that user, without sudo`,
     )
   const isNew = (await context.home.readSecret('cluster.key')) === undefined
   // An empty argument, such as an unset shell variable, must not resolve to the working directory.
@@ -64,7 +64,7 @@ async function warnOfSystemService({ autostart, home, output, signal }: Context)
   const other = await autostart.otherSystemHome()
   if (other === undefined) return
   output.say(
-    `warning: this machine runs potluck already, as a system service with the home directory ${other}; to set that one up, run 'potluck --home ${shellWord(other)} setup' as its owner`,
+    `warning: this machine runs potluck already, as a system service with the home directory ${other}; to set that one up, run '${commands.inHome(other, commands.setup())}' as its owner`,
   )
   if ((await agrees(`Set up a separate peer in ${home.path}?`, signal)) === false)
     throw new NodeError('REQUEST_INVALID', 'nothing was changed')
@@ -78,7 +78,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
   const other = second ? undefined : await secondHome(peer, home, answers, reachHome)
   if (other) {
     output.say(
-      `your own cluster stays as it is. Your friend's copies are stored in a second home directory: 'potluck --home ${shellWord(other.path)} status' shows it`,
+      `your own cluster stays as it is. Your friend's copies are stored in a second home directory: '${commands.inHome(other.path, commands.status())}' shows it`,
     )
     context.home = other
     return await apply(context, answers, true)
@@ -95,7 +95,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
     )
   else if (answers.invite !== undefined)
     output.say(joined ? 'joined the cluster' : 'this machine is in that cluster already')
-  if (joined) await sayJoined({ peer, output, signal }, joined, context.command)
+  if (joined) await sayJoined({ peer, output, signal }, joined, context.customHome)
   if (joined) changed.push(...(await offerGranted({ peer, output, signal })))
   for (const change of changed) output.say(oneLine(changeText(change)))
   return { home: home.path, second, ...applied }
@@ -103,7 +103,7 @@ async function apply(context: Context, answers: SetupOptions, second = false): P
 
 function changeText({ what, value, why }: SetupChange): string {
   const tested =
-    why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}; 'potluck alerts test' repeats it`
+    why === undefined ? 'and a test was sent' : `but the test FAILED: ${why}; '${commands.alertsTest()}' repeats it`
   return {
     name: `this machine is called ${value}`,
     presence:
@@ -122,7 +122,7 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
   const { available, enabled, starts } = await autostart.status()
   if (!available)
     return output.say(
-      `warning: no service manager runs here; add '${context.command} start' to this machine's startup programs`,
+      `warning: no service manager runs here; add '${commands.inHome(context.customHome, commands.start())}' to this machine's startup programs`,
     )
   if (!enabled) output.say((await installService(context, { starts: false })).text)
   else if (starts === 'session') await autostart.run([(await autostart.need()).linger!]).catch(() => {})

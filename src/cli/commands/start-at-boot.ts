@@ -1,5 +1,6 @@
 // `potluck service`: manages the service that starts this peer at boot or login, and restarts it after a failure.
 
+import * as commands from '../../advice/commands.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { times } from '../../core/times.ts'
 import { lingerWarning } from '../../peer/autostart/autostart.ts'
@@ -14,7 +15,7 @@ import { stopPeer } from './stop.ts'
 
 export const registerService: Register = (parent) => {
   const service = parent.command('service').description('run the peer as a service that starts automatically')
-  for (const doc of commands)
+  for (const doc of serviceCommands)
     define(service, {
       ...doc,
       async action(context, ...given) {
@@ -24,7 +25,7 @@ export const registerService: Register = (parent) => {
     })
 }
 
-const commands: CommandDoc[] = [
+const serviceCommands: CommandDoc[] = [
   {
     name: 'install',
     summary:
@@ -63,7 +64,9 @@ const commands: CommandDoc[] = [
         : `${name} is installed and does not run; ${log} says why`
       const text = running ? `${name} runs` : installed ? idle : 'not installed'
       if (installed && !enabled)
-        output.say(`${name} is disabled and will not start by itself; '${context.command} service install' enables it`)
+        output.say(
+          `${name} is disabled and will not start by itself; '${commands.inHome(context.customHome, commands.serviceInstall())}' enables it`,
+        )
       await output.result({ name, installed, enabled, running, starts, home: home.path }, text)
       if (starts === 'session') output.say(`warning: ${lingerWarning}`)
       await context.warnOfOlderPeer()
@@ -94,7 +97,9 @@ const commands: CommandDoc[] = [
       if (launch && (await isTaken(context.home))) await stopPeer(context)
       await context.output.result({ name, running: false }, `${name} is stopped`)
       if (await isTaken(context.home))
-        context.output.say(`a peer that was started by hand is still running; '${context.command} stop' stops it`)
+        context.output.say(
+          `a peer that was started by hand is still running; '${commands.inHome(context.customHome, commands.stop())}' stops it`,
+        )
     },
   },
   {
@@ -139,7 +144,7 @@ export async function installService(context: Context, { starts: startsNow }: { 
   if (startsNow) await (launch ? startService(context) : autostart.start())
   const isUp = startsNow && !isBesideAnother && (await waitForNewPeer(context, oldToken, cliTimes.serviceStartMs))
   if (versionedPath)
-    output.say(`the service uses ${versionedPath}; run 'potluck service install' again if an upgrade removes that`)
+    output.say(`the service uses ${versionedPath}; run '${commands.serviceInstall()}' again if an upgrade removes that`)
   const when = `, and starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`
   const running = isBesideAnother
     ? `${name} is installed, and takes over as soon as you stop the peer that runs now`

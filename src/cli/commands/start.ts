@@ -2,11 +2,11 @@
 // API, reports that it is ready, and closes both in order when it stops.
 
 import { existsSync, fstatSync } from 'node:fs'
+import * as commands from '../../advice/commands.ts'
 import { systemClock } from '../../base/clock.ts'
 import { exitProcess } from '../../base/exit.ts'
 import { type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../interfaces/gateway/server.ts'
 import { openProtocols } from '../../interfaces/servers/protocols.ts'
@@ -151,8 +151,8 @@ async function start(
     ...(gateway ? [gatewayText(gateway, peer.page.gateway)] : []),
     ...protocols.lines,
     isLogged(form)
-      ? "see it in a browser: 'potluck ui'"
-      : `see it in a browser: ${ready.page} (the link works once; 'potluck ui' makes a new one)`,
+      ? `see it in a browser: '${commands.ui()}'`
+      : `see it in a browser: ${ready.page} (the link works once; '${commands.ui()}' makes a new one)`,
     ...(routing ? [`this is a hub: it answers light clients at ${routing}/routing/v1`] : []),
   ]
   if (peer.settings.priority === 'low') scope.defer(lowerPriority(systemClock))
@@ -186,7 +186,7 @@ function createdText(path: string, isNew: boolean, { network }: Config): string 
  */
 async function saveFlags({ home, output }: Context, flags: Partial<Config>, peer: LocalPeer): Promise<void> {
   for (const key of await keepFlags(home, flags)) {
-    const kept = `'potluck config ${key} ${shellWord(showSetting(key, peer.settings[key]))}' saves the new value`
+    const kept = `'${commands.config(key, showSetting(key, peer.settings[key]))}' saves the new value`
     output.say(
       `for this start ${key} is ${showSetting(key, peer.settings[key])}, which differs from the saved setting; ${kept}`,
     )
@@ -228,5 +228,5 @@ function isLogged(form: LogForm): boolean {
 /** The startup line that says what the gateway serves to browsers, and at which address. */
 function gatewayText({ showsContent }: Gateway, address: string | undefined): string {
   if (showsContent) return `content for browsers: ${address}/ipfs/CID`
-  return `links for everybody who reaches this machine: 'potluck link' makes one, and ${address} serves it`
+  return `links for everybody who reaches this machine: '${commands.link()}' makes one, and ${address} serves it`
 }

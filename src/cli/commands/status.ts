@@ -1,6 +1,7 @@
 // `potluck status`: shows the state of this peer or of one pin, or previews what a membership change would copy. The
 // peer's state can also be shown while no peer is running.
 
+import * as commands from '../../advice/commands.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
@@ -68,9 +69,11 @@ export function shortText(status: Status): string {
   const { running, safety, members = 0, membersAlive = 0, replicas, reachability, troubles = [], store } = status
   if (!running) {
     const kept = `${formatSize(store.bytes)} are stored in ${status.home}`
-    return [kept, ...(status.mounts ?? []).map(mountLine), "no peer is running: start one with 'potluck start'"].join(
-      '\n',
-    )
+    return [
+      kept,
+      ...(status.mounts ?? []).map(mountLine),
+      `no peer is running: start one with '${commands.start()}'`,
+    ].join('\n')
   }
   const machines =
     members === 1
@@ -87,13 +90,13 @@ export function shortText(status: Status): string {
     ...offSiteLines(status, 5),
     ...kitLines(status),
     ...(status.notices ?? []).map((notice) => `note: ${notice}`),
-    ...(status.leaving ? ["this machine is leaving the cluster; 'potluck leave' finishes that"] : []),
+    ...(status.leaving ? [`this machine is leaving the cluster; '${commands.leave()}' finishes that`] : []),
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
     ...lockedLines(status.locked),
     ...(status.mounts ?? []).map(mountLine),
     ...(reachability ? [reachability.why] : []),
-    "more: 'potluck doctor', 'potluck status --verbose'",
+    `more: '${commands.doctor()}', '${commands.statusVerbose()}'`,
   ].join('\n')
 }
 
@@ -115,7 +118,9 @@ function offSiteLines({ offSite, findings }: Pick<Status, 'offSite' | 'findings'
   const missing = offSite?.missing.slice(isSaid ? 1 : 0) ?? []
   return [
     ...missing.slice(0, most).map(({ message }) => message),
-    ...(missing.length > most ? ["more content has no up-to-date off-site copy: see 'potluck status --verbose'"] : []),
+    ...(missing.length > most
+      ? [`more content has no up-to-date off-site copy: see '${commands.statusVerbose()}'`]
+      : []),
     ...(offSite?.warnings.map(({ message, mend }) => `${message}; ${mend}`) ?? []),
   ].map(oneLine)
 }
@@ -133,7 +138,7 @@ function longText(status: Status): string {
     `store: ${counted(store.blocks, 'block')}, ${formatSize(store.bytes)} (${formatSize(store.referencedBytes)} by reference), ${counted(store.pins, 'pin')}`,
     ...(status.mounts ?? []).map(mountLine),
   ]
-  if (!status.running) return [...lines, "no peer is running: start one with 'potluck start'"].join('\n')
+  if (!status.running) return [...lines, `no peer is running: start one with '${commands.start()}'`].join('\n')
   lines.push(
     `peer ${status.peerId}, up ${formatTime((status.uptimeSeconds ?? 0) * 1000)}, ${status.network} network`,
     ...(status.addresses ?? []).map((address) => `  reached at ${address}`),

@@ -2,10 +2,11 @@
 // browser. Without a browser, as over SSH, the user opens the printed link. With `--pair` the link is for a phone.
 
 import { renderUnicodeCompact } from 'uqr'
+import * as commands from '../../advice/commands.ts'
 import type { Pairing } from '../../api/devices.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
-import { shellWord } from '../../base/shell-word.ts'
+import { shellQuote } from '../../base/shell-word.ts'
 import { formatTime, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { isInteractive } from '../agree.ts'
@@ -71,7 +72,7 @@ async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<strin
   if (offered.length === 0) return undefined
   if (plain.length === 0 && isInteractive())
     throw new NodeError('REQUEST_INVALID', 'no device was paired, because all folders are private and none was chosen')
-  const flags = offered.map(({ name }) => `--folder ${shellWord(name)}`).join(' ')
+  const flags = offered.map(({ name }) => `--folder ${shellQuote(name)}`).join(' ')
   output.say(oneLine(`the device gets a private folder only if you choose it: ${flags}`))
   return undefined
 }
@@ -120,7 +121,7 @@ async function showPairing(output: Output, pairing: Pairing): Promise<void> {
     selfSigned &&
       `to be sure that it is this machine, compare the certificate's SHA-256 fingerprint:\n  ${fingerprint}`,
     reachNotes[opens],
-    `scan the code or open the link on the device; it works once, for ${formatTime(validSeconds * 1_000)}, and 'potluck key rm ${shellWord(name)}' revokes the device`,
+    `scan the code or open the link on the device; it works once, for ${formatTime(validSeconds * 1_000)}, and '${commands.keyRm(name)}' revokes the device`,
   ]
   for (const line of lines) if (line) output.say(line)
   await output.result(pairing, `\n${renderUnicodeCompact(url, { border: 2 })}\n\n${url}`, url)

@@ -1,4 +1,5 @@
 // `potluck gc`, `verify` and `doctor`: free space, check the stored blocks, and diagnose the peer.
+import * as commands from '../../advice/commands.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onReadingPeer, type Register } from '../define.ts'
@@ -7,7 +8,7 @@ const noHome = {
   check: 'running',
   ok: false,
   message: 'no peer is running, and the home directory does not exist',
-  mend: "'potluck start' creates it",
+  mend: `'${commands.start()}' creates it`,
 }
 
 export const registerUpkeep: Register = (parent) => {
@@ -20,7 +21,7 @@ export const registerUpkeep: Register = (parent) => {
       const { blocks, bytes, kept, incomplete } = collected
       await output.result(collected, `freed ${formatSize(bytes)} in ${blocks} blocks; ${kept} blocks kept`)
       for (const cid of incomplete)
-        output.say(`pinned ${cid} has missing blocks: 'potluck pin add ${cid}' fetches them`)
+        output.say(`pinned ${cid} has missing blocks: '${commands.pinAdd(cid)}' fetches them`)
     }),
   })
   define(parent, {

@@ -2,6 +2,7 @@
 // (apart from links) only to this machine, and to no web page but the gateway's own: another site must not learn what
 // the cluster stores by fetching or embedding it. Such a gateway also refuses host names other than loopback, which
 // prevents DNS rebinding. Pure.
+import * as commands from '../../advice/commands.ts'
 import type { Kind } from './request.ts'
 
 export interface Requester {
@@ -42,7 +43,7 @@ export function refusalOf(asker: Requester, { network, host: listener }: Listene
   const refused = (why: string): Refusal => ({ status: 403, why: `the gateway of a private network ${why}` })
   if (!showsContent({ network, host: listener }))
     return refused(
-      `serves content by CID only when it listens on loopback, not on ${listener}; use 'potluck link' to share content`,
+      `serves content by CID only when it listens on loopback, not on ${listener}; use '${commands.link()}' to share content`,
     )
   if (!loopbackAddress.test(address)) return refused('accepts requests only from the machine that it runs on')
   if (forwarding.some((name) => headers[name] !== undefined))

@@ -3,6 +3,7 @@
 // from answer.ts are streamed with backpressure, and work stops when the client disconnects.
 
 import { createServer, type IncomingMessage, type Server, ServerResponse } from 'node:http'
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BaseError } from '../../base/errors.ts'
 import { lazy } from '../../base/lazy.ts'
@@ -94,7 +95,7 @@ function listenAtHome(
   server.on('connection', (socket) => {
     if (!admits((socket.remoteAddress ?? '').replace(/^::ffff:/, ''))) socket.destroy()
   })
-  return listenOn(server, { host, port: Number(port), what: 'links', flag: 'potluck config links.home' })
+  return listenOn(server, { host, port: Number(port), what: 'links', flag: commands.configLinksHome() })
 }
 
 function limitedServer(common: Record<string, string>): Server {

@@ -2,6 +2,7 @@
 // is allowed only on loopback, or if the user has set `insecure`. This file also has the limiter for failed logins.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
@@ -60,7 +61,7 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   if (!tls && !settings.insecure && !/^(127(\.\d{1,3}){3}|localhost|\[::1\])$/.test(host))
     throw new NodeError(
       'CONFIG_INVALID',
-      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with 'potluck config', or start with --insecure`,
+      `${what} on ${address} would be unencrypted; set tls.cert and tls.key with '${commands.config()}', or start with --insecure`,
     )
   const secure = tls && (await import('node:https')).createServer(tls.pem)
   const server = secure ?? createServer()

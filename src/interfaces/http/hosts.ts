@@ -2,6 +2,7 @@
 // site may reach the API through a browser, nor through a DNS name that points at this machine, so every name but
 // loopback must be configured. Pure.
 import type { IncomingHttpHeaders } from 'node:http'
+import * as commands from '../../advice/commands.ts'
 import type { WebConfig } from '../../peer/home/config-web.ts'
 
 export type HostSettings = Pick<WebConfig, 'page.origins' | 'links.url'>
@@ -31,7 +32,7 @@ export function entranceOf(headers: IncomingHttpHeaders, settings: HostSettings)
   if (isLoopback) return refused(isForwarded || origins.includes(origin ?? '') ? hostReplaced : otherSite)
   if (localLinksHost.test(host) || (linksUrl !== '' && hasHost(linksUrl, host))) return { kind: 'links' }
   return refused(
-    "this API answers to loopback names only, unless 'potluck config page.origins URL' names the address of a reverse proxy",
+    `this API answers to loopback names only, unless '${commands.configPageOrigins('URL')}' names the address of a reverse proxy`,
   )
 }
 

@@ -1,6 +1,7 @@
 // Authenticates requests to Kubo's RPC and the Pinning Service API. Accepts the API token, and access keys that are not
 // limited to folders.
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
 import { idOf } from '../../peer/access-keys/record.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -25,7 +26,7 @@ export class Logins {
     if (!secret)
       throw new NodeError(
         'TOKEN_INVALID',
-        "send the secret of an access key as a bearer token; 'potluck key create' makes one",
+        `send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
       )
     // Check the API token before the rate limit, so that others' failed logins never lock out the peer's own user.
     if (hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))

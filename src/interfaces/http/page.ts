@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { extname } from 'node:path'
 import type { FastifyInstance } from 'fastify'
+import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { PageLinks } from '../../peer/operations/page-links.ts'
@@ -69,7 +70,10 @@ export function servePage(app: FastifyInstance, { links, sessions }: PageDeps): 
   app.post('/session', async (request, reply) => {
     const { key } = (request.body ?? {}) as { key?: unknown }
     if (typeof key !== 'string' || !links.use(key))
-      throw new NodeError('TOKEN_INVALID', "this link was used before, or is too old: 'potluck ui' makes a new one")
+      throw new NodeError(
+        'TOKEN_INVALID',
+        `this link was used before, or is too old: '${commands.ui()}' makes a new one`,
+      )
     const { cookie, pass } = sessions.begin(request.headers)
     return reply.headers({ ...always, 'set-cookie': cookie }).send({ pass })
   })

@@ -1,6 +1,7 @@
 // Decides whether the host of a request names its bucket (virtual-hosted style) or the path does. Nothing else in a request tells the
 // two apart, so only subdomains of `localhost` and of the setting `s3.domain` name buckets.
 import { hostname } from 'node:os'
+import * as commands from '../../advice/commands.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Config } from '../../peer/home/config.ts'
 import { S3Error } from './errors.ts'
@@ -44,7 +45,7 @@ export class Addressing {
     if (meant === undefined) return void this.#endpoints.set(host, true)
     throw new S3Error(
       'InvalidRequest',
-      `the host names the bucket '${meant}' and the path '${request.bucket}'; run 'potluck config s3.domain ${host.slice(meant.length + 1)}' for virtual-hosted URLs, or 'potluck config s3.domain ${host}' for path-style URLs`,
+      `the host names the bucket '${meant}' and the path '${request.bucket}'; run '${commands.configS3Domain(host.slice(meant.length + 1))}' for virtual-hosted URLs, or '${commands.configS3Domain(host)}' for path-style URLs`,
     )
   }
 

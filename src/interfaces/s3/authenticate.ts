@@ -1,5 +1,6 @@
 // Finds the access key of a request and checks its signature. Anonymous requests are always refused.
 import type { IncomingMessage } from 'node:http'
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { AccessKeys } from '../../peer/access-keys/access-keys.ts'
 import type { Grant } from '../../peer/access-keys/record.ts'
@@ -22,7 +23,8 @@ export function claimOf(request: S3Request): Claim {
     throw new S3Error('InvalidArgument', 'a request can be signed in only one way')
   if (isV4) return queryClaim(request)
   if (isV2) return queryClaimV2(request)
-  if (!authorization) throw new S3Error('AccessDenied', "requests must be signed with a key from 'potluck key create'")
+  if (!authorization)
+    throw new S3Error('AccessDenied', `requests must be signed with a key from '${commands.keyCreate()}'`)
   if (authorization.startsWith(`${algorithmV4} `)) return headerClaim(request, authorization)
   if (authorization.startsWith('AWS ')) return headerClaimV2(request, authorization)
   throw new S3Error('InvalidArgument', 'the type of authorization is not supported')
@@ -45,7 +47,10 @@ export async function authenticate(
   let isAccepted = false
   try {
     if (!grant)
-      throw new S3Error('InvalidAccessKeyId', "the access key is unknown or does not work here; see 'potluck key ls'")
+      throw new S3Error(
+        'InvalidAccessKeyId',
+        `the access key is unknown or does not work here; see '${commands.keyLs()}'`,
+      )
     const signatures = claim.verify(grant.secret)
     isAccepted = true
     return { grant, region: claim.region, signatures }

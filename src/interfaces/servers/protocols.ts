@@ -1,4 +1,5 @@
 // Opens the S3 and WebDAV listeners that the settings ask for. Each adapter is loaded only if it is needed.
+import * as commands from '../../advice/commands.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Scope } from '../../base/scope.ts'
@@ -36,7 +37,7 @@ export async function openProtocols(
     if (!address) continue
     try {
       addresses[protocol] = scope.use(await openProtocol(protocol, peer, { address, log })).address
-      lines.push(`${what} at ${addresses[protocol]}; 'potluck key create NAME' makes the credentials`)
+      lines.push(`${what} at ${addresses[protocol]}; '${commands.keyCreate('NAME')}' makes the credentials`)
     } catch (error) {
       if (flags[protocol]) throw error
       log.warn(`${what} is not served: ${sentenceOf(error)}`)

@@ -1,5 +1,6 @@
 // The entries of a folder as WebDAV resources. Symbolic links are left out.
 
+import * as commands from '../../advice/commands.ts'
 import { platform } from '../../base/platform.ts'
 import { requireEntryName } from '../../content/files/write/names.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
@@ -92,7 +93,7 @@ export function requireCreatable({ names, parent }: Resource): void {
 
 export function requireBelowTop({ names }: Resource): void {
   if (names.length === 0)
-    throw new Refusal(403, "a folder cannot be moved, replaced or removed through WebDAV; see 'potluck folder'")
+    throw new Refusal(403, `a folder cannot be moved, replaced or removed through WebDAV; see '${commands.folder()}'`)
 }
 
 /**

@@ -1,6 +1,7 @@
 // The WebDAV server (RFC 4918, classes 1 and 2): authentication, and the dispatch of methods. Each folder is at /NAME/.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import * as commands from '../../advice/commands.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -125,7 +126,7 @@ async function authenticate(peer: LocalPeer, logins: FailedLogins, request: Inco
 
 function unauthorized(): Refusal {
   const headers = { 'www-authenticate': 'Basic realm="potluck", charset="UTF-8"' }
-  return new Refusal(401, "log in with the name or ID of an access key and its secret; see 'potluck key create'", {
+  return new Refusal(401, `log in with the name or ID of an access key and its secret; see '${commands.keyCreate()}'`, {
     headers,
   })
 }
@@ -143,7 +144,7 @@ async function dispatch(call: DavCall): Promise<void> {
     if (!isNewFolder) throw error
     throw new Refusal(
       path.length === 1 ? 403 : 409,
-      `there is no folder '${path[0]}'; 'potluck folder create' makes one`,
+      `there is no folder '${path[0]}'; '${commands.folderCreate()}' makes one`,
     )
   })
 }

@@ -1,4 +1,5 @@
 // How much can still be written into a folder through this member, for the quota properties and for refusing uploads.
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
@@ -38,6 +39,6 @@ export function requireRoom(sizeBytes: number, availableBytes: number): void {
   if (sizeBytes > availableBytes)
     throw new Refusal(
       507,
-      `only ${availableBytes} bytes are free on this disk or in the cluster; see 'potluck members'`,
+      `only ${availableBytes} bytes are free on this disk or in the cluster; see '${commands.members()}'`,
     )
 }

@@ -1,6 +1,7 @@
 // The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
 
 import { timingSafeEqual } from 'node:crypto'
+import * as commands from '../../advice/commands.ts'
 import type { UiOptions } from '../../api/devices.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import type { PeerKeys } from '../../api/operations.ts'
@@ -370,7 +371,7 @@ export class AccessKeys implements PeerKeys {
       const id = (await folders.privateOf(name, { signal }))?.id
       const folder = id ?? (!isPrivateId(name) && (await folders.plainName(name, { signal })))
       if (!folder)
-        throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; 'potluck folder create' makes one`)
+        throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
       found.add(folder)
     }
     return [...found]

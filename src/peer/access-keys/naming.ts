@@ -1,5 +1,6 @@
 // Validates the options of a new access key, generates its name and secret, and finds keys by name.
 // access-keys.ts stores them.
+import * as commands from '../../advice/commands.ts'
 import type { Random } from '../../base/random.ts'
 import { NodeError } from '../home/errors.ts'
 import { type Known, keyLimits, type StoredKey } from './record.ts'
@@ -18,7 +19,7 @@ export function kindOf(
 
 export function named(all: readonly Known[], name: string): Known {
   const found = all.filter(({ id, key }) => id === name || key.name === name)
-  if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; 'potluck key ls' shows all`)
+  if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)
   if (found.length > 1)
     throw invalid(`several keys are called '${name}'; give one of the IDs ${found.map(({ id }) => id).join(', ')}`)
   return found[0]
@@ -26,7 +27,7 @@ export function named(all: readonly Known[], name: string): Known {
 
 export function requireRoom(names: readonly string[], name: string): void {
   if (names.includes(name))
-    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; 'potluck key rm' removes it`)
+    throw new NodeError('KEY_EXISTS', `there is a key '${name}' already; '${commands.keyRm()}' removes it`)
   if (names.length >= keyLimits.keysMax) throw invalid(`a cluster can have at most ${keyLimits.keysMax} keys`)
 }
 

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { CheckResult } from '../../api/peer.ts'
@@ -48,8 +49,7 @@ export class Autostart {
   async need(): Promise<Placed> {
     const service = await this.#find()
     if (service) return service
-    const why =
-      "neither systemd nor launchd runs here: add 'potluck start' to the startup programs of this machine yourself"
+    const why = `neither systemd nor launchd runs here: add '${commands.start()}' to the startup programs of this machine yourself`
     throw new NodeError('SERVICE_FAILED', why)
   }
 
@@ -84,7 +84,7 @@ export class Autostart {
     if (existsSync(service.file)) return service
     throw new NodeError(
       'REQUEST_INVALID',
-      `there is no service ${service.name} (${service.file}); '${this.#command} install' installs it`,
+      `there is no service ${service.name} (${service.file}); '${this.#installCommand}' installs it`,
     )
   }
 
@@ -93,7 +93,7 @@ export class Autostart {
     const status = (await this.installed()) && (await this.status())
     if (!status?.installed) return undefined
     const { name, enabled, starts } = status
-    if (!enabled) return failedCheck('service', `${name} is disabled`, `'${this.#command} install' enables it`)
+    if (!enabled) return failedCheck('service', `${name} is disabled`, `'${this.#installCommand}' enables it`)
     return starts === 'session'
       ? failedCheck('service', `${name} stops when you log out, and does not start at boot`, `run ${lingerAdvice}`)
       : passedCheck('service', `${name} starts ${starts === 'boot' ? 'with this machine' : 'when you log in'}`)
@@ -147,8 +147,8 @@ export class Autostart {
     }
   }
 
-  get #command(): string {
-    return `potluck --home ${shellWord(this.#home.path)} service`
+  get #installCommand(): string {
+    return commands.inHome(this.#home.path, commands.serviceInstall())
   }
 
   async #prepareHome(owner: Owner | undefined): Promise<Ports> {
@@ -201,8 +201,8 @@ export class Autostart {
     return { name, file }
   }
 
-  async run(commands: readonly string[][]): Promise<void> {
-    for (const command of commands) await this.#system.run(command)
+  async run(steps: readonly string[][]): Promise<void> {
+    for (const command of steps) await this.#system.run(command)
   }
 
   async #needOwn(): Promise<Placed> {
@@ -210,11 +210,11 @@ export class Autostart {
     if (service.runsAsRoot && machine.uid !== 0)
       throw new NodeError(
         'SERVICE_FAILED',
-        `${service.name} is a system service: control it with 'sudo ${this.#command} …'`,
+        `${service.name} is a system service: control it with 'sudo ${commands.inHome(this.#home.path, commands.service())} …'`,
       )
     const other = await this.#otherHome(service)
     if (other === undefined) return service
-    const advice = `give this home directory another name, or run 'potluck --home ${shellWord(other)} service remove'`
+    const advice = `give this home directory another name, or run '${commands.inHome(other, commands.serviceRemove())}'`
     throw new NodeError(
       'SERVICE_FAILED',
       `the service ${service.name} belongs to another home directory, ${other}; ${advice}`,

@@ -2,6 +2,7 @@
 // folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
 // without a directory.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
@@ -147,7 +148,7 @@ export class ServedFolders {
     const folder = await this.open(grant, name, 'write', { signal })
     if (grant.isAppendOnly) throw refused('this key is append-only, and cannot remove a folder')
     if (this.#deps.needFolders().plain.guard.isRestricted || isPrivateId(folder.options.id))
-      throw refused("an access key cannot remove this folder; an admin can run 'potluck folder rm'")
+      throw refused(`an access key cannot remove this folder; an admin can run '${commands.folderRm()}'`)
     // Protect the versions for their retention period: the trash expires sooner than most such periods, and a full
     // machine empties it.
     const hasVersions = Number.isFinite(oldestEndMs(folder.state.state)) || folder.state.state.snapshots
@@ -219,7 +220,7 @@ export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boo
 function requireUse(grant: Grant, folder: string, use: Use, name: string): void {
   if (!covers(grant, folder))
     throw refused(
-      `this key has no access to the folder '${name}'; 'potluck key create --folder' creates a key with access`,
+      `this key has no access to the folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key with access`,
     )
   if (use === 'write' && (grant.isReadOnly || grant.folders?.get(folder) === false))
     throw refused(grant.isAppendOnly && grant.isReadOnly ? onlyOverS3 : 'this key can only read')

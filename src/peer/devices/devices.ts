@@ -1,6 +1,7 @@
 // The devices that are paired with this machine. Each is an access key of the cluster, plus a secret in this machine's
 // catalog from which its browser's credentials are derived. The listener for devices is open while there is a device or
 // a pairing code, and briefly afterwards.
+import * as commands from '../../advice/commands.ts'
 import type { Pairing, UiOptions } from '../../api/devices.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -97,9 +98,12 @@ export class Devices implements Worker, AsyncDisposable {
     return this.#turns.run(async () => {
       const { keys, clock, config } = this.#deps
       if (!this.#open)
-        throw new NodeError('API_FAILED', "pairing a device needs a peer that was started with 'potluck start'")
+        throw new NodeError('API_FAILED', `pairing a device needs a peer that was started with '${commands.start()}'`)
       if (!config().devices)
-        throw new NodeError('CONFIG_INVALID', "pairing is turned off; 'potluck config devices 0.0.0.0:0' turns it on")
+        throw new NodeError(
+          'CONFIG_INVALID',
+          `pairing is turned off; '${commands.configDevices('0.0.0.0:0')}' turns it on`,
+        )
       if (!(Number.isFinite(validMs) && validMs > 0 && validMs <= deviceLimits.codeMaxMs))
         throw new NodeError(
           'REQUEST_INVALID',

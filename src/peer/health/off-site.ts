@@ -1,7 +1,7 @@
 // Describes the content that has no copy in a second zone, and warns about unnamed or misspelled zones. Pure.
 // `siteOf` in src/core/member.ts says what counts as a second zone.
+import * as commands from '../../advice/commands.ts'
 import type { OffSite, OffSiteLack, ZoneWarning } from '../../api/off-site.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import type { OnOneSite } from '../../content/pins/ports.ts'
 import { type RingMember, siteOf, sitesOf } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -61,16 +61,16 @@ function lackOf(
   // An accepted lack does not become a finding. For a pin, the causes `plain` and `excluded` are accepted because their
   // remedies, such as making it private, exist only for folders.
   const accepted = isExcepted || cause === 'single' || (!isFolder && (cause === 'plain' || cause === 'excluded'))
-  const word = name === undefined ? 'NAME' : shellWord(name)
-  const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(word)[cause]
+  const folder = name ?? 'NAME'
+  const [why, usual, isOptional] = isExcepted ? ["it is in 'offsite.except'"] : explanations(folder)[cause]
   const mend = isNamesake
-    ? `if it was shared by mistake, run 'potluck folder rm ${typedIdOf(set)}', which keeps its files, and give the machine that shared it access to the private folder`
+    ? `if it was shared by mistake, run '${commands.folderRm(typedIdOf(set))}', which keeps its files, and give the machine that shared it access to the private folder`
     : usual
   // Setting `offsite.except` replaces the whole list, so suggest the command only while the list is empty.
   const doWithout =
     except.length > 0
       ? "or, if the folder needs no off-site copy, add its name to those in the setting 'offsite.except', with commas between them"
-      : `or, if the folder needs no off-site copy, run 'potluck config offsite.except ${word}'`
+      : `or, if the folder needs no off-site copy, run '${commands.configOffsiteExcept(folder)}'`
   // A temporary lack may concern only the latest change.
   const copy = isTemporary({ cause }) ? 'up-to-date off-site copy' : 'off-site copy'
   // For `excluded`, do not say "no off-site copy": the only zone with copies may be the off-site one.
@@ -91,11 +91,7 @@ function lackOf(
 const explanations = (
   folder: string,
 ): Record<OffSiteLack['cause'], [why: string, mend?: string, isOptional?: true]> => ({
-  plain: [
-    'storage machines keep only private folders',
-    `encrypt it with 'potluck folder set ${folder} --private'`,
-    true,
-  ],
+  plain: ['storage machines keep only private folders', `encrypt it with '${commands.folderSetPrivate(folder)}'`, true],
   excluded: [
     'the machines of only one zone keep copies of it',
     'keep the whole folder, without --lean or --only, on a machine in another zone',
@@ -104,17 +100,17 @@ const explanations = (
   single: ['only one copy is wanted'],
   room: [
     'the machines in the other zones have no room for it',
-    "make room there ('potluck doctor' shows whether the capacity is reached or a disk is full or missing), or add a machine there",
+    `make room there ('${commands.doctor()}' shows whether the capacity is reached or a disk is full or missing), or add a machine there`,
     true,
   ],
-  failing: ['a machine in another zone cannot store or prove its copy', "run 'potluck doctor' there"],
+  failing: ['a machine in another zone cannot store or prove its copy', `run '${commands.doctor()}' there`],
   zones: [
     'its copies go to zones that are unnamed or differ only in case',
-    "give each house one zone name with 'potluck config zone NAME'",
+    `give each house one zone name with '${commands.configZone('NAME')}'`,
   ],
   away: [
     'the machines in the other zones are offline, or the machine with its latest change is offline',
-    "start one of them: 'potluck members' shows them",
+    `start one of them: '${commands.members()}' shows them`,
   ],
   copying: ['it is being copied'],
 })
@@ -132,12 +128,12 @@ function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
             'unnamed',
             [one],
             `the copies on ${one.name} do not count as off-site, because its zone has no name`,
-            "if it is in another house, run 'potluck config zone NAME' there",
+            `if it is in another house, run '${commands.configZone('NAME')}' there`,
           ),
         )
       const spellings = [...new Set(same.map(({ zone }) => zone))].sort()
       const message = `the zones '${spellings.join("' and '")}' differ only in case, so copies that should be in two houses may be in one`
-      const mend = "give each house one zone name with 'potluck config zone NAME' on its machines"
+      const mend = `give each house one zone name with '${commands.configZone('NAME')}' on its machines`
       return spellings.length > 1 ? [warning('case', same, message, mend)] : []
     }),
     ...members

@@ -1,5 +1,6 @@
 // Expands the keyword `public` in the `bootstrap` setting to the public IPFS peers. The keyword itself is stored, so a
 // later release can update the list.
+import * as commands from '../../advice/commands.ts'
 import { NodeError } from './errors.ts'
 
 export const publicBootstrap = 'public'
@@ -14,8 +15,7 @@ export const publicBootstrapAddresses: readonly string[] = [
   '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ',
 ]
 
-export const publicBootstrapHint =
-  "to join the public IPFS network, run 'potluck config bootstrap public' and restart, or start with '--bootstrap public'"
+export const publicBootstrapHint = `to join the public IPFS network, run '${commands.configBootstrap('public')}' and restart, or start with '--bootstrap public'`
 
 interface BootstrapSettings {
   readonly network: 'private' | 'open'

@@ -2,6 +2,7 @@
 // file, which overrides the defaults; the result is frozen. `config.json` holds only the keys that were set.
 
 import { hostname } from 'node:os'
+import * as commands from '../../advice/commands.ts'
 import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
@@ -208,8 +209,7 @@ export const configKeys: KeyDocs = {
   },
   bootstrap: {
     fallback: [],
-    explain:
-      'multiaddrs (with /p2p/PEERID) of peers through which to discover others; `potluck join` adds to it, and remembered hubs are listed too; in the open network, `public` selects the well-known IPFS peers',
+    explain: `multiaddrs (with /p2p/PEERID) of peers through which to discover others; \`${commands.join()}\` adds to it, and remembered hubs are listed too; in the open network, \`public\` selects the well-known IPFS peers`,
     parse: textList,
   },
   network: {
@@ -296,8 +296,7 @@ export const configKeys: KeyDocs = {
   },
   priority: {
     fallback: 'low',
-    explain:
-      'CPU priority of `potluck start`: `low` yields to other programs; a peer inside an application ignores this',
+    explain: `CPU priority of \`${commands.start()}\`: \`low\` yields to other programs; a peer inside an application ignores this`,
     ...oneOf(['low', 'normal']),
   },
   'repair.concurrency': {

@@ -4,6 +4,7 @@
 
 import fs, { readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import * as commands from '../../advice/commands.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -98,7 +99,7 @@ async function take(
         `a peer is already running in ${home.path} (${describeHolder(holder, path)})`,
       )
     } else if (clock.monotonicMs() >= until) {
-      const why = `'potluck ${holder.doing}' (${describeHolder(holder, path)}) is using ${home.path}; try again when it is done`
+      const why = `'${commands.program()} ${holder.doing}' (${describeHolder(holder, path)}) is using ${home.path}; try again when it is done`
       throw new NodeError('HOME_BUSY', why, { retryable: true })
     } else {
       await abortable(sleep(clock, retryMs, signal), signal)

@@ -5,6 +5,7 @@ import { type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
+import * as commands from '../../advice/commands.ts'
 import { type LongOptions, listOperations, type Operation } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -222,7 +223,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-export const noPeer = "no peer is running: start one with 'potluck start'"
+export const noPeer = `no peer is running: start one with '${commands.start()}'`
 
 function brokenOff(cause?: unknown): BaseError {
   const why = 'the running peer closed the connection before its answer was complete; it may have stopped'

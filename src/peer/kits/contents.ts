@@ -1,5 +1,6 @@
 // Derives a kit's folders from a survey of its holders: their names, their target directories, which holders have them,
 // and what would prevent a complete restore. Pure.
+import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { times } from '../../core/times.ts'
 import { lockedText } from '../../folders/private/recovery.ts'
@@ -129,7 +130,7 @@ function folderOf({ ring, answers, state }: Survey, id: string, name: string): U
     [isPartial, 'the machines that answered do not have the whole folder'],
     [
       ranked[0]?.holding.hasGaps === true,
-      "some of its files or earlier versions are on no machine, as 'potluck folder status' shows; the rest would be restored",
+      `some of its files or earlier versions are on no machine, as '${commands.folderStatus()}' shows; the rest would be restored`,
     ],
   ]
   return {

@@ -1,6 +1,7 @@
 // The assumptions of a drill (`potluck kit check`). A kit is needed when this machine and its zone are lost, so only
 // the other holders' answers count. The answers of the machines assumed lost only show what there is to restore.
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { zoneNamed } from '../health/risk/subject.ts'
 import type { Online } from '../node/online.ts'
@@ -51,7 +52,7 @@ export function problemsWithout(all: Contents, left: Contents | undefined, own: 
   if (anyway.length > 0 || all.folders.length === 0) return anyway
   if (!left)
     return [
-      "the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with 'potluck kit create'; otherwise add a machine with 'potluck invite --role storage --zone NAME'",
+      `the kit reaches only machines that would be lost with this one. If a machine with copies elsewhere is off, start it; if it has moved or joined since the kit was made, make a new kit with '${commands.kitCreate()}'; otherwise add a machine with '${commands.inviteStorage()}'`,
     ]
   const unknown = all.folders.filter(({ id }) => !left.folders.some((one) => one.id === id))
   const behind = left.folders.filter((folder) => !folder.problem && isBehind(folder, own))
@@ -59,7 +60,7 @@ export function problemsWithout(all: Contents, left: Contents | undefined, own: 
     ...ofFolders(left),
     ...left.problems,
     ...behind.map(
-      ({ name }) => `${name}: its latest changes have not reached the other machines; run 'potluck wait' first`,
+      ({ name }) => `${name}: its latest changes have not reached the other machines; run '${commands.wait()}' first`,
     ),
     ...unknown.map(({ name }) => `${name}: no machine that answered knows this folder`),
   ].map((problem) => `without the machines that would be lost with this one, ${problem}`)

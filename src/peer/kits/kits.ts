@@ -1,5 +1,6 @@
 // The operations on recovery kits. Creating, confirming or revoking a kit appends a statement to the ledger, and then
 // distributes the folder keys that this requires. The secret of a kit is returned once and never stored.
+import * as commands from '../../advice/commands.ts'
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
@@ -57,7 +58,7 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   if ([...ledger.state.kits.values()].filter(({ isRevoked }) => !isRevoked).length >= kitsMax)
     throw new NodeError(
       'REQUEST_INVALID',
-      `the cluster already has the maximum of ${kitsMax} kits; revoke one with 'potluck kit revoke ID'`,
+      `the cluster already has the maximum of ${kitsMax} kits; revoke one with '${commands.kitRevoke('ID')}'`,
     )
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
@@ -106,7 +107,8 @@ async function change(
   const id = lettersOf(String(typed).trim().toLowerCase())
   const [statement, kit] = ledger.state.kits.entries().find(([statement]) => kitIdOf(statement) === id) ?? []
   // The error does not echo the input, which may be the kit's secret key.
-  if (!statement || !kit) throw new NodeError('KIT_UNKNOWN', "there is no kit with this ID; 'potluck kit ls' shows all")
+  if (!statement || !kit)
+    throw new NodeError('KIT_UNKNOWN', `there is no kit with this ID; '${commands.kitLs()}' shows all`)
   const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
   if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
   const unreached = await distributeKeys(deps, signal)
@@ -115,7 +117,8 @@ async function change(
 
 /** Throws ROLE_REFUSED if the kit is revoked, or this machine reads none of the folders whose keys the kit lacks. */
 function needsConfirming({ components }: Online, kit: Kit): boolean {
-  if (kit.isRevoked) throw new CoreError('ROLE_REFUSED', "this kit was revoked; 'potluck kit create' makes a new one")
+  if (kit.isRevoked)
+    throw new CoreError('ROLE_REFUSED', `this kit was revoked; '${commands.kitCreate()}' makes a new one`)
   if (!isUnconfirmed(components, kit)) return false
   if (awaitedHere(components, kit).length > 0 || awaited(components, kit).length === 0) return true
   throw new CoreError(

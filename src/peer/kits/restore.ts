@@ -2,6 +2,7 @@
 // folder, with the same procedure as for a folder's recovery key.
 
 import { join } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { FindingInfo } from '../../api/findings.ts'
 import type { KitChecked, KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
@@ -61,8 +62,7 @@ async function visit(
   onProgress?.({ phase: 'dialing', done: 0, unit: 'peers', note: 'contacting the machines that store the folders' })
   const survey = await surveyHolders(visiting, key, addresses.slice(0, addressesMax)).catch((error: unknown) => {
     if (error instanceof CodedError && all.some(isRendezvous) && !addresses.some(isRendezvous))
-      error.message +=
-        ". The kit also has addresses at the rendezvous, which is off here: see 'potluck config rendezvous'"
+      error.message += `. The kit also has addresses at the rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw error
   })
   return { key, visiting, survey, contents: contentsOf(survey, clock.nowMs(), visiting) }
@@ -100,7 +100,7 @@ export async function checkKit(
   // Fail the drill if the off-site copy has ended, since all remaining machines could then be lost together.
   for (const { cause, message, mend } of findings) if (cause === 'offSiteEnded') problems.push(`${message}; ${mend}`)
   const isWaiting = isOrphaned(survey.state, survey.kit) || foldersAwaiting(survey, survey.kit).length > 0
-  const advice = `the kit gets no new keys until you run 'potluck kit confirm ${id}' on a machine that can still read the folders`
+  const advice = `the kit gets no new keys until you run '${commands.kitConfirm(id)}' on a machine that can still read the folders`
   if (problems.length > 0)
     throw new FoldersError(
       'RECOVERY_INCOMPLETE',

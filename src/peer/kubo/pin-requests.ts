@@ -1,5 +1,6 @@
 // The requests of the Pinning Service API on this machine. Each is stored before it is acknowledged; a few at a time
 // are fetched and pinned in the background, with retries. An access key sees its own requests; the API token sees all.
+import * as commands from '../../advice/commands.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -219,7 +220,7 @@ export class PinRequests {
   #explain({ pin }: ServiceRequest, { message }: { message: string }): string {
     const { settings } = this.#deps.peer
     const isIgnored = settings.network === 'private' && !settings['pins.origins'] && pin.origins?.length
-    const hint = isIgnored ? "; its origins are used only after 'potluck config pins.origins true'" : ''
+    const hint = isIgnored ? `; its origins are used only after '${commands.configPinsOrigins('true')}'` : ''
     return message.slice(0, requestLimits.whyCharactersMax) + hint
   }
 

@@ -5,6 +5,7 @@
 
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { PeerLinks } from '../../api/operations.ts'
@@ -88,7 +89,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       if (this.#active().length >= limits.linksMax)
         throw new NodeError(
           'REQUEST_INVALID',
-          `there are ${limits.linksMax} links already; remove some with 'potluck link rm'`,
+          `there are ${limits.linksMax} links already; remove some with '${commands.linkRm()}'`,
         )
       // This throws if there is no gateway, before a link is created that nobody could open.
       const base = await opening.base({ signal })
@@ -147,7 +148,7 @@ export class Links extends WakeableWorker implements PeerLinks {
       const all = this.#kept.all()
       const found = all.filter(({ secret, ref }) => link === ref || link.split(/[/?#]/).includes(secret))
       if (found.length === 0)
-        throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; 'potluck link ls' shows all`)
+        throw new NodeError('REF_NOT_FOUND', `there is no link '${link}'; '${commands.linkLs()}' shows all`)
       const { url } = await this.#deps.opening.base({ signal })
       for (const one of found) await this.#end(one)
       return { urls: found.map(({ secret }) => urlOf(url, secret)) }

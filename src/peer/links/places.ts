@@ -1,5 +1,6 @@
 // Lists the candidate base URLs for this machine's links, and chooses one from the results of probing them. Pure.
 import { isIP } from 'node:net'
+import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import { isLocalIp } from '../../network/p2p/ip.ts'
 
@@ -87,8 +88,7 @@ const ranks = { machine: 0, home: 1, everybody: 2 }
 const ways =
   'docs/reference/links.md explains how to make links work from the internet: with an open port, a web server with a certificate, or a hub'
 
-const howToOpen =
-  "'potluck config links.home 0.0.0.0:8103' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet"
+const howToOpen = `'${commands.configLinksHome('0.0.0.0:8103')}' makes links work in your local network; docs/reference/links.md explains how to make them work from the internet`
 
 const noHomeAddress = `links.home is set, but this machine does not answer at a local network address; ${ways}`
 

@@ -1,6 +1,7 @@
 // Determines who can open this machine's links: only this machine, its local network, or everybody. That depends on the
 // gateway's address and on firewalls and routers, so this machine and some members probe each candidate address.
 import { base32 } from 'multiformats/bases/base32'
+import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -80,7 +81,7 @@ export class LinkReachability {
     if (gateway === undefined)
       throw new NodeError(
         'API_FAILED',
-        "no gateway runs on this machine, so nobody could open a link; run 'potluck config gateway HOST:PORT' and restart the peer",
+        `no gateway runs on this machine, so nobody could open a link; run '${commands.configGateway('HOST:PORT')}' and restart the peer`,
       )
     const nowMs = clock.monotonicMs()
     const [last, home] = [this.#last, this.home.address]

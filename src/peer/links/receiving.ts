@@ -1,5 +1,6 @@
 // Receives files through an upload link: enforces its limits and adds each file to the folder. No existing file is
 // replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
@@ -88,7 +89,7 @@ export class Receiving {
       const { above } = await new Targets(writable(folder), this.#listings).directory(path)
       return { folder: name, folderId: folder.options.id, directory: above.join('/'), maxBytes, bytes: 0, files: 0 }
     }
-    throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; 'potluck folder ls' shows them`)
+    throw new NodeError('REF_NOT_FOUND', `'${ref}' is not in a shared folder; '${commands.folderLs()}' shows them`)
   }
 
   /** The IDs of all folders that could receive files. Undefined if the members cannot be asked. */

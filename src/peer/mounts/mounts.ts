@@ -1,11 +1,11 @@
 // The mounts of this machine: their operations, and what other operations must know about them.
 import { readlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import * as commands from '../../advice/commands.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 import type { Peer } from '../../api/operations.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { platform } from '../../base/platform.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { Turns } from '../../base/turns.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import { NodeError } from '../home/errors.ts'
@@ -47,7 +47,7 @@ export class Mounts implements AsyncDisposable {
       const here = this.all().filter(({ row }) => row.path === path)
       const mount = here.find(({ row }) => row.isWanted) ?? here[0]
       if (!mount)
-        throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; 'potluck mount' lists the mounts`)
+        throw new NodeError('MOUNT_UNKNOWN', `no folder is mounted at ${path}; '${commands.mount()}' lists the mounts`)
       return await mount.unmount({ force }).finally(this.#deps.onNews)
     })
 
@@ -94,8 +94,8 @@ export class Mounts implements AsyncDisposable {
     const { name, path, state } = info
     throw refused(
       state === 'unmounted'
-        ? `in the former mount of '${name}' at ${path}, ${stagedText(info)}; 'potluck wait' waits until all changes are shared`
-        : `the folder '${name}' still has a mount; run 'potluck unmount ${shellWord(path)}' first`,
+        ? `in the former mount of '${name}' at ${path}, ${stagedText(info)}; '${commands.wait()}' waits until all changes are shared`
+        : `the folder '${name}' still has a mount; run '${commands.unmount(path)}' first`,
     )
   }
 

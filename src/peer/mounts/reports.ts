@@ -1,9 +1,9 @@
 // Adds mounts to a peer's status, problems and risk report. Staged changes have no copy, and a mount whose number of
 // staged changes is unknown is assumed to have some.
+import * as commands from '../../advice/commands.ts'
 import type { FolderInfo } from '../../api/folders.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 import type { RiskFinding } from '../../api/risk.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { inFolder, type Problem } from '../health/problems/problem.ts'
@@ -59,7 +59,7 @@ function ofState({ row, info }: { row: MountRow; info: MountInfo }, peer: PeerId
     ? { what: stagedIn(info), mend: stagedAdvice(info) }
     : {
         what: `the folder ${name} cannot be mounted at ${path}: ${why}`,
-        mend: `'potluck mount ${shellWord(name)} ${shellWord(path)}${info.readOnly ? ' --read-only' : ''}' tries again now, and 'potluck unmount ${shellWord(path)}' removes the mount`,
+        mend: `'${info.readOnly ? commands.mountReadOnly(name, path) : commands.mount(name, path)}' tries again now, and '${commands.unmount(path)}' removes the mount`,
       }
   const summary = (it: string): string =>
     stagedWhy ? `changes in a mount of ${it} cannot be shared` : `${it} cannot be mounted`

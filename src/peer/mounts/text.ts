@@ -1,7 +1,7 @@
 // Sentences about the state of a mount, and about what to do on a system that lacks FUSE. Pure.
 
+import * as commands from '../../advice/commands.ts'
 import type { MountInfo } from '../../api/mounts.ts'
-import { shellWord } from '../../base/shell-word.ts'
 
 export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
   const subject =
@@ -54,7 +54,7 @@ export function missingFuseText(system: string, code = '', message = ''): string
   const client = clients[system] ?? 'open dav://127.0.0.1:8081/ in the file manager'
   return (
     lack &&
-    `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with 'potluck key create files --folder NAME', then ${client}`
+    `${lack}. To use WebDAV instead, start the peer with '--webdav 127.0.0.1:8081', get a login with '${commands.keyCreateForFolder('files', 'NAME')}', then ${client}`
   )
 }
 
@@ -62,7 +62,7 @@ export const stagedIn = (mount: MountInfo): string =>
   `in the mount of ${mount.name} at ${mount.path}, ${stagedText(mount)}`
 
 export const stagedAdvice = ({ path }: MountInfo): string =>
-  `changes stay on this machine and are shared once that is fixed; if the folder or the right to change it is gone for good, 'potluck unmount --force ${shellWord(path)}' saves them as ordinary files`
+  `changes stay on this machine and are shared once that is fixed; if the folder or the right to change it is gone for good, '${commands.unmountForce(path)}' saves them as ordinary files`
 
 export const localText = (directory: string): string => `files that only this machine has are in ${directory}`
 

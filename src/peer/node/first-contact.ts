@@ -1,5 +1,6 @@
 // Connects a peer that has just joined to any machine in its invite, and reports why if none answers. Hole punching
 // through two NATs can take longer than one dial, so rendezvous addresses are redialed while it may still succeed.
+import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
@@ -28,15 +29,14 @@ export async function connectToAny(
     const mayPass = status.state === 'starting' || (status.state === 'ready' && status.uncrossable.length === 0)
     if (punched.length === 0 || !mayPass || clock.monotonicMs() >= untilMs) {
       const cause = errors[addresses.findIndex(isRendezvous)]
-      const why = cause ? ` (${sentenceOf(cause)}); 'potluck doctor' says more` : ''
+      const why = cause ? ` (${sentenceOf(cause)}); '${commands.doctor()}' says more` : ''
       throw new NodeError('JOIN_UNREACHED', unreached + why, { retryable: true })
     }
     await sleep(clock, rendezvousLimits.visitRetryMs, signal)
   }
 }
 
-const outdated =
-  "the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with 'potluck invite' on one of them"
+const outdated = `the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with '${commands.invite()}' on one of them`
 
 const unreached =
   'joined, but none of the addresses in the invite answers now; is the other peer running, and can this machine reach it?'

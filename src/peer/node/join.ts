@@ -3,6 +3,7 @@
 
 import { createHmac } from 'node:crypto'
 import { equals } from 'uint8arrays/equals'
+import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
@@ -82,7 +83,7 @@ export async function planJoin(
     : withSecret(deps, invite, online, options)
   ).catch((error: Error) => {
     if (!isDeclined || codeOf(error) !== 'JOIN_UNREACHED') throw error
-    const hint = "the invite also names a rendezvous, which is off here: see 'potluck config rendezvous'"
+    const hint = `the invite also names a rendezvous, which is off here: see '${commands.configRendezvous()}'`
     throw new NodeError('JOIN_UNREACHED', `${error.message}; ${hint}`, { retryable: true })
   })
   const { bootstrap, zone, change } = joined
@@ -114,7 +115,7 @@ export async function readInvite(
   if (addresses.length === 0 && offered && 'token' in invite)
     throw new NetError(
       'INVITE_INVALID',
-      "this invite needs the rendezvous, which is off here: see 'potluck config rendezvous'",
+      `this invite needs the rendezvous, which is off here: see '${commands.configRendezvous()}'`,
     )
   return {
     invite: { ...invite, addresses, further: underSetting(further, setting) },
@@ -156,7 +157,10 @@ async function withTicket(deps: JoinDeps, ticket: Ticket, online: Running, optio
   const present = await identityOf(home)
   const self = peerIdOf(present)
   if (issuer === self)
-    throw new NetError('INVITE_INVALID', "this machine issued the invite; run 'potluck join' on the other machine")
+    throw new NetError(
+      'INVITE_INVALID',
+      `this machine issued the invite; run '${commands.join()}' on the other machine`,
+    )
   const own = await ownLedger(deps, online)
   const [ledger, components] = [own?.ledger, online?.components]
   const isStorage = (await secretsIn(home))?.current.kind === 'storage'

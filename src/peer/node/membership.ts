@@ -1,6 +1,7 @@
 // Operations on the members of a cluster: listing them, finding one by name, leaving after handing everything off,
 // forgetting a lost member, and replacing the secret.
 
+import * as commands from '../../advice/commands.ts'
 import type { MemberInfo, Rotated } from '../../api/cluster.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
@@ -171,7 +172,7 @@ async function handOff(
         note:
           awaited ??
           (pins.orphansHere().length > 0
-            ? "(waits until 'potluck pin orphans' lists none)"
+            ? `(waits until '${commands.pinOrphans()}' lists none)`
             : 'to other machines, and verifying their copies'),
       })
     await sleep(clock, times.drainPollMs, signal)
@@ -207,11 +208,14 @@ export async function forgetMember(
   const peer = admittedNamed(components, machines.names, given)
   const member = members.member(peer)
   if (peer === members.self)
-    throw new NodeError('REQUEST_INVALID', "a peer cannot forget itself: run 'potluck leave' to leave the cluster")
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `a peer cannot forget itself: run '${commands.leave()}' to leave the cluster`,
+    )
   if (member?.state === 'joined' && member.liveness === 'alive')
     throw new NodeError(
       'REQUEST_INVALID',
-      `${member.peer} is online: run 'potluck leave' there, so that it first moves its copies to other machines`,
+      `${member.peer} is online: run '${commands.leave()}' there, so that it first moves its copies to other machines`,
     )
   if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
@@ -289,7 +293,7 @@ export function memberNamed(members: Components['members'], names: MachineNames,
   // Mention a member without a known name: it may be the one meant, since names arrive a little after joining.
   const unnamed = members.members().find(({ peer, state }) => state !== 'left' && !names.has(peer))
   const doubt = unnamed ? `, unless it is ${unnamed.peer}, whose name is not known here` : ''
-  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; 'potluck members' shows all of them`)
+  throw new NodeError('REF_NOT_FOUND', `'${given}' is not a member${doubt}; '${commands.members()}' shows all of them`)
 }
 
 /**
@@ -302,7 +306,7 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   if (members.standing !== 'member' || others.length === 0) return false
   throw new NodeError(
     'IN_CLUSTER',
-    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: run 'potluck leave' first, or use another --home`,
+    `this peer is in a cluster with ${others.length} other ${others.length === 1 ? 'member' : 'members'}: run '${commands.leave()}' first, or use another --home`,
   )
 }
 

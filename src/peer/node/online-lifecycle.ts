@@ -2,6 +2,7 @@
 // join or leave reopens the online part. If a join fails to reopen it, the change is rolled back. If the peer still
 // cannot go online, it keeps retrying in the background.
 
+import * as commands from '../../advice/commands.ts'
 import type { Joined, JoinPreview, Left, Rotated, Visible } from '../../api/cluster.ts'
 import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
@@ -111,7 +112,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   need(): Online {
     if (this.#online) return this.#online
     if (this.#failure === undefined)
-      throw new NodeError('NO_PEER', "no peer is running: start one with 'potluck start'")
+      throw new NodeError('NO_PEER', `no peer is running: start one with '${commands.start()}'`)
     throw new NodeError('NO_PEER', `this peer is offline, and keeps trying to go online: ${this.#failure}`, {
       retryable: true,
     })

@@ -4,6 +4,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { Added, AddOptions, GetOptions, Got, Imported } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -152,7 +153,7 @@ function offlineContent(store: BlockStore, lease: Lease, isChosen: boolean): Con
       return await store.get(cid, options)
     } catch (error) {
       if (isChosen || codeOf(error) !== 'NOT_FOUND') throw error
-      const why = `${cid} is not in this store, and no peer is running: start one with 'potluck start'`
+      const why = `${cid} is not in this store, and no peer is running: start one with '${commands.start()}'`
       throw new NodeError('NO_PEER', why, { cause: error })
     }
   }

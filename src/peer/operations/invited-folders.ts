@@ -1,5 +1,6 @@
 // Determines which private folders an invite grants. The ticket stores their IDs, so it never grants a folder that is
 // created later under the same name.
+import * as commands from '../../advice/commands.ts'
 import type { InviteOptions } from '../../api/cluster.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { CoreError } from '../../core/block.ts'
@@ -52,6 +53,6 @@ export async function foldersToGrant(
   }
   const found = new Set(chosen === 'all' ? readable.filter(({ access }) => access === 'write') : chosen.map(find))
   if (found.size > grantsMax)
-    throw invalid(`an invite grants at most ${grantsMax} folders; 'potluck folder grant' adds more`)
+    throw invalid(`an invite grants at most ${grantsMax} folders; '${commands.folderGrant()}' adds more`)
   return [...found]
 }

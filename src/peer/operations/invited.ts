@@ -1,5 +1,6 @@
 // Creates invites. It also advises the user if an invite will work only on this machine or in the local network.
 
+import * as commands from '../../advice/commands.ts'
 import type { Invited, InviteOptions } from '../../api/cluster.ts'
 import type { Clock } from '../../base/clock.ts'
 import { disclosureOf, isRendezvous } from '../../core/rendezvous.ts'
@@ -62,7 +63,7 @@ export async function invitation(
   if (addresses.length === 0)
     throw new NodeError(
       'REQUEST_INVALID',
-      "this machine has no address that an invited machine could connect to: set one with 'potluck config listen' first",
+      `this machine has no address that an invited machine could connect to: set one with '${commands.configListen()}' first`,
     )
   const granted = chosen && folders && (await foldersToGrant(folders, chosen, { signal }))
   const terms = {
@@ -87,7 +88,7 @@ function adviceOn(
   const isBlocked = state === 'blocked' && !hub
   const note = placesOfInvite(isBlocked ? addresses.filter((one) => !isRendezvous(one)) : addresses, { hub })
   if (note === undefined) return {}
-  if (isBlocked) return { note: `no node of the rendezvous answers ('potluck doctor' says more), so ${note}` }
+  if (isBlocked) return { note: `no node of the rendezvous answers ('${commands.doctor()}' says more), so ${note}` }
   return { note, ...(state === 'off' && !hub && { disclosure: disclosureOf('public') }) }
 }
 
@@ -99,9 +100,9 @@ export function placesOfInvite(
   if (addresses.some(worksElsewhere)) return undefined
   const all = addresses.map(parseAddress)
   if (hub)
-    return "a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with 'potluck connect' and the address that its 'potluck start' shows"
+    return `a hub elsewhere cannot reach this machine by itself: when it runs, connect to it from here, once, with '${commands.connect()}' and the address that its '${commands.start()}' shows`
   const port = all.flatMap((address) => tcpEndpoint(address)?.port ?? [])[0] ?? 4101
   if (all.every(isLoopbackAddress))
-    return "the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run 'potluck config listen /ip4/0.0.0.0/tcp/4101' and restart the peer without --listen; then invite again"
-  return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: 'potluck config announce /ip4/ADDRESS/tcp/${port}'. Or rent a small machine as a hub: 'potluck invite --hub'`
+    return `the invite works only on this machine, because the peer has only loopback addresses. Connect to a network, or run '${commands.configListen('/ip4/0.0.0.0/tcp/4101')}' and restart the peer without --listen; then invite again`
+  return `the invite works only in your local network. For a machine elsewhere, forward TCP port ${port} of your router to this or another member, and set the router's public address on that member: '${commands.configAnnounce(`/ip4/ADDRESS/tcp/${port}`)}'. Or rent a small machine as a hub: '${commands.inviteHub()}'`
 }

@@ -2,9 +2,9 @@
 // members; IPNS works on any peer with a DHT, also in the open network.
 
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { parsePolicy, watchNames } from '../../content/records/names.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import { parseRef } from '../../core/ref.ts'
@@ -107,7 +107,7 @@ export async function requireUnnamed(
   const root = cid.toV1().toString()
   for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one' })) {
     if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
-    const what = `the name '${name}' points to it; run 'potluck name rm ${shellWord(name)}' first, or use --force`
+    const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
     throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
   }
 }

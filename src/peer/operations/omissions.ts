@@ -1,5 +1,6 @@
 // Describes the changes that barrier.ts could not commit to their folders, with the reason and, where known, the paths.
 // Files that users do not expect to be shared, such as ignored files and sockets, are not reported.
+import * as commands from '../../advice/commands.ts'
 import type { FindingInfo } from '../../api/findings.ts'
 import { counted } from '../../core/units.ts'
 import { type Finding, levelOf } from '../health/findings/causes.ts'
@@ -33,7 +34,7 @@ function textOf(finding: Finding): string | undefined {
     case 'paused':
       return `its latest changes may not be shared: ${finding.why}`
     case 'held':
-      return `${files(finding.paths, finding.files)} must wait for 'potluck folder accept' or 'revert'`
+      return `${files(finding.paths, finding.files)} must wait for '${commands.folderAccept()}' or 'revert'`
     case 'unshareable':
       return finding.isStranded ? `${files(finding.paths, finding.files)} cannot be shared: ${finding.why}` : undefined
     case 'localChanges':

@@ -2,6 +2,7 @@
 // restore or release one. src/content/pins/reconcile/orphans.ts explains how they arise.
 
 import { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { OrphanInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { PinsError } from '../../content/pins/errors.ts'
@@ -35,7 +36,7 @@ export async function manageOrphans(
   if (!before.some((orphan) => orphan.id === id))
     throw new NodeError(
       'REF_NOT_FOUND',
-      "no reachable machine has an orphan with this ID; 'potluck pin orphans' lists them",
+      `no reachable machine has an orphan with this ID; '${commands.pinOrphans()}' lists them`,
     )
   // Refuse to release an orphan whose pin or folder still exists, as happens if only some of its records were lost.
   const cid =

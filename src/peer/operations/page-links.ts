@@ -2,6 +2,7 @@
 // send, so it appears in no server log and a link preview cannot use it up. The HTTP servers also store their addresses
 // in this class.
 import { toString as bytesToString } from 'uint8arrays/to-string'
+import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { NodeError } from '../home/errors.ts'
@@ -25,7 +26,7 @@ export class PageLinks {
   /** Throws API_FAILED. */
   link(): string {
     if (this.address === undefined)
-      throw new NodeError('API_FAILED', "the web page needs a peer that was started with 'potluck start'")
+      throw new NodeError('API_FAILED', `the web page needs a peer that was started with '${commands.start()}'`)
     const key = bytesToString(this.#random.bytes(24), 'base64url')
     this.#keys.set(key, this.#clock.monotonicMs() + operationTimes.pageLinkMs)
     for (const oldest of this.#keys.keys()) {

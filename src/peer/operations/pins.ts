@@ -3,6 +3,7 @@
 // chooses between the two, and reports both as `PinInfo`.
 
 import { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { Added, KeepOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { PinInfo } from '../../api/pins.ts'
@@ -63,7 +64,8 @@ export function requireValidPinRequest(pinning: PinningDeps, request: PinRequest
     )
   if (expiresMs !== undefined && !(expiresMs > pinning.clock.nowMs() && expiresMs <= lastDateMs))
     throw new NodeError('REQUEST_INVALID', 'the expiry of a pin must be in the future, and before the year 275760')
-  if (!pinning.components) throw new NodeError('NO_PEER', "copies need a running peer: start one with 'potluck start'")
+  if (!pinning.components)
+    throw new NodeError('NO_PEER', `copies need a running peer: start one with '${commands.start()}'`)
   requireMember(pinning.components)
 }
 
@@ -224,7 +226,7 @@ export async function restorePin(pinning: PinningDeps, cid: CID, options: Aborta
   if (!(await clusterPins(pinning)?.restore(cid, options)))
     throw new NodeError(
       'NOT_REMOVED',
-      `${cid} cannot be restored; 'potluck pin ls --removed' lists the pins that can be restored`,
+      `${cid} cannot be restored; '${commands.pinLsRemoved()}' lists the pins that can be restored`,
     )
   return await pinStatus(pinning, cid, options)
 }
@@ -276,7 +278,7 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const holders = here && pinning.components ? [pinning.components.members.self] : []
   const orphans = clusterPins(pinning)?.orphansHere()
   const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
-    ? "the cluster has no record of it; 'potluck pin orphans' restores or releases it"
+    ? `the cluster has no record of it; '${commands.pinOrphans()}' restores or releases it`
     : orphans && 'kept on this peer alone: the other members do not know of this pin yet'
   return {
     ...nowhere,
@@ -341,5 +343,5 @@ function noteOf(pinning: PinningDeps, { copies, offload }: PinRequestOptions, st
 }
 
 function notPinned(cid: CID): NodeError {
-  return new NodeError('NOT_PINNED', `${cid} is not pinned; 'potluck pin ls' lists the pins`)
+  return new NodeError('NOT_PINNED', `${cid} is not pinned; '${commands.pinLs()}' lists the pins`)
 }

@@ -2,6 +2,7 @@
 // collection, and fetches missing blocks. It is aborted by the caller's signal, or when the peer stops.
 
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
@@ -153,7 +154,7 @@ export class Reading {
     if (space && isPublishing)
       throw new NodeError(
         'REQUEST_INVALID',
-        `'${ref}' is in a private folder, which has no pins; 'potluck folder status' shows its copies, and 'potluck add' publishes a file unencrypted`,
+        `'${ref}' is in a private folder, which has no pins; '${commands.folderStatus()}' shows its copies, and '${commands.add()}' publishes a file unencrypted`,
       )
     const store = space?.store.readable ?? this.#store
     const isPassing = passingReads.has(reason)

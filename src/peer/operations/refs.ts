@@ -2,6 +2,7 @@
 // contain slashes, so in `team/list/intro` the longest prefix that is a name wins, and the rest is a path below it.
 
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -49,7 +50,8 @@ export async function resolveRef(
     const ipns = parseIpnsRef(path)
     // An IPNS record may come from a stranger, so its value is never resolved as a name of this cluster.
     if (!ipns) return hops === 0 ? await refOrName(path, namers, options) : contentRef(path, text)
-    if (!namers) throw new NodeError('NO_PEER', "an IPNS name needs a running peer: start one with 'potluck start'")
+    if (!namers)
+      throw new NodeError('NO_PEER', `an IPNS name needs a running peer: start one with '${commands.start()}'`)
     const { value } = await namers.ipns.resolve(ipns.peer, options)
     path = [value.replace(/\/+$/, ''), ...ipns.path].join('/')
   }
@@ -100,14 +102,14 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
     throw notCid
   }
   if (!namers) {
-    const why = `'${text}' is not a CID, and names need a running peer: start one with 'potluck start'`
+    const why = `'${text}' is not a CID, and names need a running peer: start one with '${commands.start()}'`
     throw new NodeError('NO_PEER', why, { cause: notCid })
   }
   const named = await namedRef(bare, namers, options)
   if (named) return named
   throw new NodeError(
     'REF_NOT_FOUND',
-    `'${text}' is neither a CID nor a name; 'potluck pin ls' and 'potluck name ls' list the pins and names`,
+    `'${text}' is neither a CID nor a name; '${commands.pinLs()}' and '${commands.nameLs()}' list the pins and names`,
   )
 }
 
@@ -133,7 +135,7 @@ async function namedRef(bare: string, namers: NameResolvers, options: Abortable)
     try {
       return parseRef(below)
     } catch (error) {
-      const why = `the name '${name}' holds text that is not a CID; 'potluck name get' shows it`
+      const why = `the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
       throw new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }

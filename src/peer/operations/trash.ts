@@ -1,9 +1,9 @@
 // The trash: removed pins and removed folders, shown in one list and restored by one command. The pins that keep the
 // states of a removed folder belong to its entry, and are not listed separately.
 
+import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo } from '../../api/pins.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { Ended } from '../../folders/registry/records.ts'
@@ -54,7 +54,7 @@ export function peerTrash({
             restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),
           )
         await trash.restore(ended, { signal })
-        const note = `the folder is back with its versions; open it on each machine: potluck folder open ${shellWord(ended.name)} PATH`
+        const note = `the folder is back with its versions; open it on each machine: ${commands.folderOpen(ended.name, 'PATH')}`
         return { ...asPin(ended), note }
       }),
   }

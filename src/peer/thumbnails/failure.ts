@@ -1,10 +1,11 @@
 // Why a picture has no thumbnail. The messages name no paths, because visitors of links read them.
+import * as commands from '../../advice/commands.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import { thumbnailLimits as limits } from './limits.ts'
 
 const messages = {
-  unavailable: "this machine cannot make thumbnails; 'potluck doctor' says why",
+  unavailable: `this machine cannot make thumbnails; '${commands.doctor()}' says why`,
   unknown: 'this file is not a picture in a supported format',
   unsupported: 'this machine has no decoder for the format of this picture',
   bytes: `this file is larger than ${formatSize(limits.inputBytesMax)}, the limit for thumbnails`,

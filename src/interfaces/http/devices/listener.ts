@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { isIPv6 } from 'node:net'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { systemRandom } from '../../../base/random.ts'
@@ -83,7 +84,7 @@ async function listenOnOne(app: FastifyInstance, host: string, ports: readonly n
       const why = isTaken ? 'the port is in use' : sentenceOf(error)
       throw new NodeError(
         'API_FAILED',
-        `cannot listen for devices on ${host}:${port}: ${why}; 'potluck config devices HOST:PORT' sets another address`,
+        `cannot listen for devices on ${host}:${port}: ${why}; '${commands.configDevices('HOST:PORT')}' sets another address`,
       )
     }
   }

@@ -1,5 +1,6 @@
 // Turns the changes of the list of problems into alerts, and stores what has been announced and what waits to be sent,
 // so that a restart does not announce a problem again or lose queued alerts.
+import * as commands from '../../../advice/commands.ts'
 import type { AlertsTested } from '../../../api/alerts.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { CheckResult } from '../../../api/peer.ts'
@@ -140,7 +141,7 @@ export class Alerts {
         ? failedCheck(
             'alerts',
             `${key} fails: ${why}`,
-            `check the URL with 'potluck config ${key}'; 'potluck alerts test' sends a test request`,
+            `check the URL with '${commands.config(key)}'; '${commands.alertsTest()}' sends a test request`,
           )
         : [],
     )

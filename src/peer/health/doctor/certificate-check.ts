@@ -1,4 +1,5 @@
 // What `doctor` and the alerts say about the configured TLS certificate. Clients refuse an expired one, so scheduled backups would stop.
+import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { readCertificate, type TlsSettings } from '../../home/certificate.ts'
@@ -16,7 +17,11 @@ export async function certificateCheck(settings: TlsSettings, nowMs: number): Pr
     const { x509 } = (await readCertificate(settings)) ?? {}
     return x509 && validityCheck(x509.validFromDate, x509.validToDate, nowMs)
   } catch (error) {
-    return failedCheck('certificate', sentenceOf(error), "correct the files, or their paths with 'potluck config'")
+    return failedCheck(
+      'certificate',
+      sentenceOf(error),
+      `correct the files, or their paths with '${commands.config()}'`,
+    )
   }
 }
 

@@ -3,6 +3,7 @@
 // Without a running peer only the disk is checked, and the result says so.
 
 import { isAbsolute } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { WorkerStatus } from '../../../base/worker.ts'
 import type { DiskSpace } from '../../../content/store/disk-space.ts'
@@ -129,7 +130,7 @@ function zoneChecks({ offSite }: OnlineFacts): CheckResult[] {
 function notRunning({ home }: Facts): CheckResult {
   const message = 'no peer is running in this home directory, so only the disk was checked'
   const flag = isAbsolute(home) ? ` (${home})` : ''
-  return failedCheck('running', `${message}${flag}`, "start one with 'potluck start'")
+  return failedCheck('running', `${message}${flag}`, `start one with '${commands.start()}'`)
 }
 
 export function reachCheck({ reach }: Pick<OnlineFacts, 'reach'>): CheckResult {
@@ -144,7 +145,7 @@ export function outdatedSecret([address]: readonly string[]): Trouble | undefine
   if (address === undefined) return undefined
   return {
     what: `${address} answers and has another secret: probably the cluster secret was replaced, and one of the two machines missed the change`,
-    mend: "run 'potluck invite' on a machine of the cluster ('potluck invite --hub' for a hub, and with --role for a machine that is not an admin), and 'potluck join INVITE' on the machine that has the old secret",
+    mend: `run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with --role for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
   }
 }
 
@@ -161,8 +162,8 @@ export function bootstrapCheck({
   const rest = more.length > 0 ? ` and ${more.length} more` : ''
   const mend =
     connections > 0
-      ? "other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from 'potluck config bootstrap'"
-      : "check that the machine is on and reachable; if its address has changed, run 'potluck invite' there, with --role if this machine is not an admin, and 'potluck join INVITE' here"
+      ? `other peers are connected, so this is not urgent; if that machine is gone for good, remove its address from '${commands.configBootstrap()}'`
+      : `check that the machine is on and reachable; if its address has changed, run '${commands.invite()}' there, with --role if this machine is not an admin, and '${commands.join('INVITE')}' here`
   return {
     ...failedCheck('bootstrap', `${first}${rest} ${rest ? 'do' : 'does'} not answer`, mend),
     ok: connections > 0,
@@ -191,15 +192,15 @@ function openBootstrapCheck({ unreached, connections }: Pick<OnlineFacts, 'unrea
 
 function hubCheck({ isWell, sentence, from }: HubState): CheckResult {
   if (isWell) return passedCheck('hub', sentence)
-  const mend = from === 'config' ? "; 'potluck config hubs' says which hubs are asked" : ''
+  const mend = from === 'config' ? `; '${commands.configHubs()}' says which hubs are asked` : ''
   return failedCheck('hub', sentence, `searches continue without it${mend}`)
 }
 
 function absentHubCheck(address: string, { isOffline, isOpen }: OnlineFacts): CheckResult {
   const message = `the hub ${address} is unreachable`
   if (isOffline) return passedCheck('hub', `${message} while this machine is offline`)
-  const invite = isOpen ? '' : ", and has had a new invite since the last 'potluck rotate --exclude'"
-  const forget = `if it is gone for good, run 'potluck forget ${address.split('/').at(-1)}'`
+  const invite = isOpen ? '' : `, and has had a new invite since the last '${commands.rotateExclude()}'`
+  const forget = `if it is gone for good, run '${commands.forget(address.split('/').at(-1)!)}'`
   return failedCheck('hub', message, `this machine dials the hub every minute; check that it runs${invite}; ${forget}`)
 }
 
@@ -233,7 +234,8 @@ export function membersCheck({
   // Absent members pass, since laptops sleep. The check of copies reports whether any content is at risk.
   const names = dead.slice(0, 3).map(({ peer, zone }) => `${peer} (zone '${zone}')`)
   const more = dead.length > 3 ? ` and ${dead.length - 3} more` : ''
-  const hint = isOffline || areOnlySleepersAway ? '' : "; if a machine is lost for good, run 'potluck forget MACHINE'"
+  const hint =
+    isOffline || areOnlySleepersAway ? '' : `; if a machine is lost for good, run '${commands.forget('MACHINE')}'`
   return passedCheck(
     'members',
     `${dead.length} of ${counted(others.length, 'other machine')} ${dead.length === 1 ? 'is' : 'are'} offline: ${names.join(', ')}${more}${hint}`,
@@ -269,7 +271,7 @@ export function announcingCheck(facts: Pick<OnlineFacts, 'announcedLateMs' | 'fi
     return failedCheck(
       'announcing',
       text,
-      "keep the machine connected, and check again in a few minutes; 'potluck status --verbose' shows the progress",
+      `keep the machine connected, and check again in a few minutes; '${commands.statusVerbose()}' shows the progress`,
     )
   const note = findability === 'missing' ? "; members use the cluster's records instead" : ''
   // Tolerate announcements that are some hours late: a machine that was off for the night catches up by itself.
@@ -277,7 +279,7 @@ export function announcingCheck(facts: Pick<OnlineFacts, 'announcedLateMs' | 'fi
   return failedCheck(
     'announcing',
     `some of what this machine has should have been announced ${formatTime(announcedLateMs)} ago, so others may not find it`,
-    "keep the machine on and connected; 'potluck status --verbose' shows the progress",
+    `keep the machine on and connected; '${commands.statusVerbose()}' shows the progress`,
   )
 }
 

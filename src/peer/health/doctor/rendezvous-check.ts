@@ -1,5 +1,6 @@
 // The `doctor` check of the rendezvous: whether it works, and if not, why. Pure. While the rendezvous is off, the check
 // reports something only if an unconnected member uses it.
+import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous, nodesIn } from '../../../core/rendezvous.ts'
@@ -32,12 +33,12 @@ export interface RendezvousFacts {
 }
 
 const check = 'rendezvous'
-const openPort = "forward TCP port 4101 to one member and run 'potluck config announce' there, or add a hub"
+const openPort = `forward TCP port 4101 to one member and run '${commands.configAnnounce()}' there, or add a hub`
 
 export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined {
   const { status, setting, unconnected } = facts
   if (status.state === 'unavailable')
-    return failedCheck(check, status.why, `${openPort}; then 'potluck config rendezvous off'`)
+    return failedCheck(check, status.why, `${openPort}; then '${commands.configRendezvous('off')}'`)
   if (status.state === 'starting') return passedCheck(check, 'the rendezvous is starting')
   if (status.state === 'blocked') {
     const cause = facts.hasConnections ? 'this network blocks UDP' : 'this machine is offline or its network blocks UDP'
@@ -69,7 +70,7 @@ export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined
     return failedCheck(
       check,
       `this machine is not connected to ${unknown.map(({ name }) => name).join(', ')}, and knows no address for reaching them from another network`,
-      `run 'potluck config rendezvous ${setting}' on each of those machines, followed by 'potluck connect ${facts.addresses.find(isRendezvous)}'`,
+      `run '${commands.configRendezvous(setting)}' on each of those machines, followed by '${commands.connect(facts.addresses.find(isRendezvous) ?? 'ADDRESS')}'`,
     )
   const limit = status.isSymmetric
     ? '; it is behind a symmetric NAT, so it cannot reach members that are also behind a symmetric NAT'
@@ -85,6 +86,6 @@ function whileOff({ setting, unconnected }: RendezvousFacts): CheckResult | unde
   return failedCheck(
     check,
     `this machine is not connected to ${waiting.map(({ name }) => name).join(', ')}; the rendezvous is on there, but off on this machine`,
-    `turn it on with 'potluck config rendezvous ${nodesIn(first.addresses)}'; 'potluck config rendezvous' says what third parties learn`,
+    `turn it on with '${commands.configRendezvous(nodesIn(first.addresses)!)}'; '${commands.configRendezvous()}' says what third parties learn`,
   )
 }

@@ -1,29 +1,32 @@
 // The remedies for findings, each as a typed action and as a sentence. The simulator carries out the action, and checks
 // that the finding ends. Most notes, and most findings that end by themselves, have no remedy. Pure.
+import * as commands from '../../../advice/commands.ts'
 import type { Remedy } from '../../../api/findings.ts'
 import type { OffSiteLack } from '../../../api/off-site.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import { stagedAdvice, strandedAdvice } from '../../mounts/text.ts'
 import type { SafetyFacts } from '../safety.ts'
 import type { Cause, Finding, Lapse } from './causes.ts'
 
 export type Advice = Remedy & { text: string }
 
-const invite = "add a machine with 'potluck invite'"
-const start: Advice = { action: 'start', text: "start the machines that are offline: 'potluck members' shows them" }
-const whoIsAway = "'potluck members' shows which machines are offline"
+const invite = `add a machine with '${commands.invite()}'`
+const start: Advice = {
+  action: 'start',
+  text: `start the machines that are offline: '${commands.members()}' shows them`,
+}
+const whoIsAway = `'${commands.members()}' shows which machines are offline`
 const makeRoom: Advice = {
   action: 'giveSpace',
-  text: `'potluck members' shows how full each machine is; if 'potluck doctor' there finds no disk missing or full, run 'potluck config capacity SIZE' there, or ${invite}`,
+  text: `'${commands.members()}' shows how full each machine is; if '${commands.doctor()}' there finds no disk missing or full, run '${commands.configCapacity('SIZE')}' there, or ${invite}`,
 }
 
 export const restoreHome: Advice = {
   action: 'restoreHome',
-  text: "restore potluck's home directory from a backup, or open, share and add everything again; then 'potluck gc' deletes the rescued blocks that are left and ends this warning",
+  text: `restore potluck's home directory from a backup, or open, share and add everything again; then '${commands.gc()}' deletes the rescued blocks that are left and ends this warning`,
 }
 export const findLockedBlocks: Advice = {
   action: 'start',
-  text: "start the other machines that store the locked content, or mount a disk that is missing; 'potluck folder locks' shows the folders",
+  text: `start the other machines that store the locked content, or mount a disk that is missing; '${commands.folderLocks()}' shows the folders`,
 }
 
 const offSiteActions: Partial<Record<OffSiteLack['cause'], Remedy['action']>> = {
@@ -38,7 +41,7 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   excluded: ({ trouble }) => ({ action: 'rejoin', text: trouble.mend }),
   unmet: () => ({
     action: 'start',
-    text: "start another machine of the cluster; 'potluck doctor' checks the connection",
+    text: `start another machine of the cluster; '${commands.doctor()}' checks the connection`,
   }),
   catalog: () => restoreHome,
   unreadable: forLost,
@@ -47,7 +50,7 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   failing: () => ({ action: 'repair', text: 'synchronization resumes automatically once the cause is fixed' }),
   onlyStorage: ({ folder }) => ({
     action: 'makePrivate',
-    text: `storage machines keep only private folders: run 'potluck folder set ${shellWord(folder)} --private', or add a member with 'potluck invite --role member'`,
+    text: `storage machines keep only private folders: run '${commands.folderSetPrivate(folder)}', or add a member with '${commands.inviteMember()}'`,
   }),
   sparse: forSingle,
   onlyMachine: forSingle,
@@ -59,7 +62,9 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
     const advice: Advice = waiting?.reasons.some(({ cause }) => cause === 'room')
       ? makeRoom
       : { action: 'inspect', text: whoIsAway }
-    return isStorage || isOnlyPrivateShort ? advice : { ...advice, text: `'potluck pin ls' lists them; ${advice.text}` }
+    return isStorage || isOnlyPrivateShort
+      ? advice
+      : { ...advice, text: `'${commands.pinLs()}' lists them; ${advice.text}` }
   },
   pinsSingle: (_, facts) =>
     facts.isStorage
@@ -75,12 +80,12 @@ const remedies: { [C in Cause]?: (finding: Finding<C>, facts: SafetyFacts) => Ad
   unshareable: ({ folder }) => ({ action: 'repair', text: unshareableAdvice(folder) }),
   localChanges: ({ folder }) => ({
     action: 'decide',
-    text: `this machine only receives that folder; 'potluck folder status ${shellWord(folder)}' lists the local changes, and 'potluck folder revert ${shellWord(folder)}' moves them out of the folder`,
+    text: `this machine only receives that folder; '${commands.folderStatus(folder)}' lists the local changes, and '${commands.folderRevert(folder)}' moves them out of the folder`,
   }),
   lock: () => findLockedBlocks,
   keyEnded: ({ key: { id, mayBeKept } }) => {
-    const replace = `give the program that uses this key a new key from 'potluck key create NAME', and run 'potluck key rm ${id}'`
-    const keep = `if no stranger can have learned its secret, run 'potluck key keep ${id}'; otherwise ${replace}`
+    const replace = `give the program that uses this key a new key from '${commands.keyCreate('NAME')}', and run '${commands.keyRm(id)}'`
+    const keep = `if no stranger can have learned its secret, run '${commands.keyKeep(id)}'; otherwise ${replace}`
     return { action: mayBeKept ? 'keepKey' : 'replaceKey', text: `on an admin, ${mayBeKept ? keep : replace}` }
   },
   kitOutdated: forMissingKey,
@@ -92,16 +97,15 @@ export function adviceFor<C extends Cause>(finding: Finding<C>, facts: SafetyFac
 }
 
 export function heldAdvice(folder: string): string {
-  const word = shellWord(folder)
-  return `'potluck folder status ${word}' lists them; 'potluck folder revert ${word}' replaces them with the shared versions, and 'potluck folder accept ${word}' shares them as they are`
+  return `'${commands.folderStatus(folder)}' lists them; '${commands.folderRevert(folder)}' replaces them with the shared versions, and '${commands.folderAccept(folder)}' shares them as they are`
 }
 
 export function unshareableAdvice(folder: string): string {
-  return `'potluck folder status ${shellWord(folder)}' lists them and says why; fix that, or name them in .potluckignore if they need no copy`
+  return `'${commands.folderStatus(folder)}' lists them and says why; fix that, or name them in .potluckignore if they need no copy`
 }
 
 function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Advice {
-  const text = "print a recovery kit with 'potluck kit create', and keep it outside your house"
+  const text = `print a recovery kit with '${commands.kitCreate()}', and keep it outside your house`
   return reader
     ? { action: 'printKit', peers: [reader.peer], text: `on ${reader.name}, ${text}` }
     : { action: 'printKit', text }
@@ -112,12 +116,12 @@ function forLost(
   { isAlone, hasNoPresence }: SafetyFacts,
 ): Advice {
   const hint =
-    isAlone && hasNoPresence ? "; if this machine is often offline, run 'potluck config presence sometimes'" : ''
+    isAlone && hasNoPresence ? `; if this machine is often offline, run '${commands.configPresence('sometimes')}'` : ''
   const rest = `; everything else can be read${hint}`
   const [first] = earlier
   const restore =
     first &&
-    `'potluck folder restore ${shellWord(folder)} ${shellWord(first.path)} --at ${first.at}' brings back an earlier version${files > 1 ? ' of one file, and this status then names the next file' : ''}`
+    `'${commands.folderRestoreAt(folder, first.path, first.at)}' brings back an earlier version${files > 1 ? ' of one file, and this status then names the next file' : ''}`
   if (away.length > 0) {
     const otherwise = restore ? `; if that is impossible, ${restore}` : ''
     return { action: 'start', peers: away, text: `start ${away.join(', ')}, which may have them${otherwise}${rest}` }
@@ -138,16 +142,15 @@ function forSingle(
   if (copies.is === 'awaited' || facts.isStorerAway) return start
   const canBeOpened = facts.withoutCapacity?.length && (cause === 'sparse' || !facts.isOnlyReader)
   if (facts.machines < 2 && !canBeOpened) return forTooFew(facts)
-  const word = shellWord(folder)
   return {
     action: 'keepWhole',
-    text: `${invite}, or keep the whole folder on one more machine: open it there without --lean or --only, or run 'potluck folder select ${word} --all' and 'potluck folder set ${word} --no-lean'`,
+    text: `${invite}, or keep the whole folder on one more machine: open it there without --lean or --only, or run '${commands.folderSelectAll(folder)}' and '${commands.folderSetNoLean(folder)}'`,
   }
 }
 
 /** For a cluster with too few machines that store copies. A capacity of 0 is usually deliberate, so raising it comes second. */
 function forTooFew({ withoutCapacity = [] }: SafetyFacts): Advice {
-  const raise = `, or run 'potluck config capacity SIZE' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
+  const raise = `, or run '${commands.configCapacity('SIZE')}' on ${withoutCapacity.slice(0, 3).join(' or ')}, where the capacity is 0`
   return { action: 'invite', text: invite + (withoutCapacity.length === 0 ? '; it gets a copy automatically' : raise) }
 }
 
@@ -158,19 +161,18 @@ function forOffSite({ lack: { cause, mend } }: Finding<'offSite' | 'offSitePendi
 export const lapseId = (peer: string): string => `off-site/${peer}`
 
 function forLapse({ peer, site, how }: Lapse): Advice {
-  const zone = shellWord(site)
   const all: Record<Lapse['how'], [Remedy['action'], string]> = {
     left: [
       'inviteStorage',
-      `invite that machine again, or another one in its zone, with 'potluck invite --role storage --zone ${zone} --once'`,
+      `invite that machine again, or another one in its zone, with '${commands.inviteStorageOnce(site)}'`,
     ],
-    noSpace: ['giveSpace', "run 'potluck config capacity SIZE' there"],
-    moved: ['nameZone', `if that machine has not moved, run 'potluck config zone ${zone}' there`],
+    noSpace: ['giveSpace', `run '${commands.configCapacity('SIZE')}' there`],
+    moved: ['nameZone', `if that machine has not moved, run '${commands.configZone(site)}' there`],
   }
   const [action, text] = all[how]
   return {
     action,
     peers: [peer],
-    text: `${text}; if you need no off-site copy, run 'potluck alerts dismiss ${lapseId(peer)}' on an admin`,
+    text: `${text}; if you need no off-site copy, run '${commands.alertsDismiss(lapseId(peer))}' on an admin`,
   }
 }

@@ -1,5 +1,6 @@
 // What a finding says to people. The verdict shows only the first finding, so some sentences also count the others of their kind.
 // remedies.ts has the advice. Pure.
+import * as commands from '../../../advice/commands.ts'
 import type { LostFiles } from '../../../api/pins.ts'
 import type { Doubt, Shortage } from '../../../content/pins/ports.ts'
 import { counted } from '../../../core/units.ts'
@@ -88,7 +89,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   unconnected: () => 'new content is on this machine alone until another machine is online',
   copying: (finding, context) => {
     if (finding.copies.awaitsKeys)
-      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run 'potluck folder grant' on a machine that can read the folder`
+      return `${finding.folder} was made private, and changes stay here until its keys arrive; if they do not, run '${commands.folderGrant()}' on a machine that can read the folder`
     const isCopied = alike(finding, context).some(({ copies }) => !copies.why)
     return `${withAlike(finding, context)} being ${isCopied ? 'copied to other machines' : 'checked for changes'}`
   },
@@ -100,7 +101,7 @@ const sentences: { [C in Cause]: (finding: Finding<C>, context: Context) => stri
   versions: ({ folder }) => `some earlier versions in ${folder} cannot be read`,
   paused: ({ folder }) => `${folder} is paused here`,
   held: ({ folder }) =>
-    `held files in ${folder} are not synchronized until you run 'potluck folder accept' or 'potluck folder revert'`,
+    `held files in ${folder} are not synchronized until you run '${commands.folderAccept()}' or '${commands.folderRevert()}'`,
   unshareable: ({ folder }) => `some files in ${folder} cannot be shared`,
   localChanges: ({ folder }) => `local changes in ${folder} have no copies`,
   stranded: ({ folder }) => `incomplete or unshared files in a mount of ${folder} have no copies`,

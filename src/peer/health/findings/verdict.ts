@@ -1,5 +1,6 @@
 // Builds the verdict, one sentence on whether all content is safe, and the list of findings behind it. `potluck status`,
 // `doctor`, the metrics and the web page all use this verdict. Pure.
+import * as commands from '../../../advice/commands.ts'
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Problem } from '../problems/problem.ts'
@@ -53,6 +54,6 @@ function notesText(context: Context): string {
   const shown = Array.from(groups.values(), ([first]) => first!).slice(0, notesMost)
   if (shown.length === 0) return ''
   const isOfFolder = shown.some((one) => one.folder !== undefined) && !context.facts.isStorage
-  const more = isOfFolder ? ": see 'potluck folder status'" : ''
+  const more = isOfFolder ? `: see '${commands.folderStatus()}'` : ''
   return `, but ${shown.map((one) => sentenceOfFinding(one, context)).join(', and ')}${more}`
 }

@@ -1,4 +1,5 @@
 // What `start`, `join` and `doctor` say about the setting `presence`. They only suggest; the user sets it.
+import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Presence } from '../../../core/member.ts'
 import type { PresenceFacts } from './facts.ts'
@@ -22,9 +23,9 @@ export function suggestPresence({ hasBattery, uptime }: PresenceFacts): Suggesti
   return hasBattery ? { presence: 'sometimes', why: 'this machine has a battery' } : undefined
 }
 
-export function adviceOn(suggestion: Suggestion | undefined, command = 'potluck'): string {
-  const ifSleeps = `'${command} config presence sometimes' tells the other machines not to wait for it, and to count its copies while it is offline`
-  const ifStays = `'${command} config presence always' makes the other machines report a problem when it is offline`
+export function adviceOn(suggestion: Suggestion | undefined, home?: string): string {
+  const ifSleeps = `'${commands.inHome(home, commands.configPresence('sometimes'))}' tells the other machines not to wait for it, and to count its copies while it is offline`
+  const ifStays = `'${commands.inHome(home, commands.configPresence('always'))}' makes the other machines report a problem when it is offline`
   if (!suggestion) return `if this machine is often off, ${ifSleeps}; if it is always on, ${ifStays}`
   const { presence, why } = suggestion
   return `${why}; ${presence === 'always' ? `if it is always on, ${ifStays}` : `if it is often off, ${ifSleeps}`}`

@@ -1,5 +1,6 @@
 // What status and alerts say about recovery kits. A kit that waits for a confirmation is a problem; making, confirming or revoking
 // one is an event, since a thief may have done it. The texts name no folder.
+import * as commands from '../../../advice/commands.ts'
 import { may } from '../../../core/rights.ts'
 import { kitIdOf } from '../../../network/rights/kits.ts'
 import { awaitedHere, goneFrom } from '../../node/kits.ts'
@@ -14,7 +15,7 @@ export function kitProblems({ components, machines }: Online): Problem[] {
     return {
       ...{ id: `kit/${id}`, kind: 'kit' },
       what: `the recovery kit ${id} gets no new keys for private folders, since ${machines.names.get(last) ?? last}, which made or confirmed the kit, has lost its access`,
-      mend: `if you have that kit and nobody else does, run 'potluck kit confirm ${id}', which lets the kit open every private folder of this machine; otherwise run 'potluck kit revoke ${id}'`,
+      mend: `if you have that kit and nobody else does, run '${commands.kitConfirm(id)}', which lets the kit open every private folder of this machine; otherwise run '${commands.kitRevoke(id)}'`,
     }
   })
 }
@@ -34,11 +35,11 @@ export function kitEvents({ components, machines }: Online): (Problem & { isLast
   return events.map(({ id, author, kind, kit }, at) => {
     const verb = { kit: 'made', confirm: 'confirmed', revoke: 'revoked' }[kind]
     const isOther = author !== members.self && ledger.roleOf(author) !== undefined && !goneFrom(components)(author)
-    const run = ledger.state.kits.get(kit)?.isRevoked ? 'create' : `revoke ${kitIdOf(kit)}`
+    const run = ledger.state.kits.get(kit)?.isRevoked ? commands.kitCreate() : commands.kitRevoke(kitIdOf(kit))
     const isOwnKit = author === members.self && kind === 'kit'
     const remedy = isOwnKit
-      ? "see 'potluck kit ls'"
-      : `run 'potluck kit ${run}'${isOther ? ', and treat that machine as stolen' : ''}`
+      ? `see '${commands.kitLs()}'`
+      : `run '${run}'${isOther ? ', and treat that machine as stolen' : ''}`
     return {
       ...{ id: `kit/${id}`, kind: 'kit', peer: author },
       what: `the recovery kit ${kitIdOf(kit)} was ${verb} on ${machines.names.get(author) ?? author}`,

@@ -1,6 +1,7 @@
 // Finds lapses: an only off-site copy that has ended without an admin's request, access keys that have stopped working,
 // and missing or outdated recovery kits. The current state of a cluster does not show that it once had a second zone,
 // so each machine stores which machines kept the off-site copies (the keepers).
+import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -88,7 +89,7 @@ export class Lapses {
     if (!found)
       throw new NodeError(
         'REQUEST_INVALID',
-        "only an alert about a lost off-site copy can be dismissed, and there is none with this ID; 'potluck status' says how to fix each problem",
+        `only an alert about a lost off-site copy can be dismissed, and there is none with this ID; '${commands.status()}' says how to fix each problem`,
       )
     const incarnation = Math.max(found.incarnation + 1, members.member(found.peer)?.incarnation ?? 0)
     await records.put(dismissalKey(found.peer), incarnations.encode(incarnation), options)

@@ -1,7 +1,7 @@
 // The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. Pure.
 // To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
+import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import type { Voting } from '../../../content/records/types.ts'
 import type { DiskSpace } from '../../../content/store/disk-space.ts'
 import type { DiskStatus } from '../../../content/store/disks/disks.ts'
@@ -129,7 +129,7 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
   const gone = machines.filter((one) => !one.trouble && one.watchedMs >= allowedMs(one.presence, settings))
   return (exclusion ? [] : gone).map(({ peer, name, presence, watchedMs, seenAgoMs }) => {
     const span = spanText(seenAgoMs ?? watchedMs)
-    const forget = `if it is lost for good, run 'potluck forget ${shellWord(name)}'${mayForget ? '' : ' on an admin'}`
+    const forget = `if it is lost for good, run '${commands.forget(name)}'${mayForget ? '' : ' on an admin'}`
     const texts = {
       always: {
         what: `${name} should be always on, but has been offline for ${span}`,
@@ -141,7 +141,7 @@ function absences({ machines, settings, exclusion, mayForget = true }: Evidence)
       },
       unset: {
         what: `${name} has been offline for ${span}, and its presence is not set (to always on or often off)`,
-        mend: `start it; if it is often off, run 'potluck config presence sometimes' there; ${forget}`,
+        mend: `start it; if it is often off, run '${commands.configPresence('sometimes')}' there; ${forget}`,
       },
     }
     return { id: `absent/${peer}`, kind: 'absent', peer, ...texts[presence ?? 'unset'] }
@@ -162,7 +162,7 @@ function majority({ voting, machines, settings, exclusion, mayForget = true }: E
     voting.state === 'lost'
       ? 'strict operations and S3 writes fail, because too many of the machines that must confirm them were forgotten or lost their data'
       : `strict operations and S3 writes fail without ${absent.map(({ name }) => name).join(', ')}`
-  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run 'potluck key keep NAME'`
+  const advice = `${voting.advice}. Access keys that a forgotten machine made stop working until you run '${commands.keyKeep('NAME')}'`
   const mend = mayForget ? advice : `${advice}. Only an admin can forget a machine or run a recovery`
   return [{ id: 'majority', kind: 'majority', what, mend }]
 }
@@ -171,7 +171,7 @@ function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
   const isUnset = settings.presence === ''
   if (exclusion || isolatedMs < Math.max(1, settings[isUnset ? 'repair.grace' : 'repair.sleep'])) return []
   const what = `this machine has not reached any other machine for ${spanText(isolatedMs)}, so its changes have no copies`
-  const setting = isUnset ? "; if it is often offline, run 'potluck config presence sometimes'" : ''
+  const setting = isUnset ? `; if it is often offline, run '${commands.configPresence('sometimes')}'` : ''
   return [
     {
       id: 'isolated',
@@ -184,16 +184,15 @@ function isolation({ isolatedMs, settings, exclusion }: Evidence): Problem[] {
 
 function diskFailures({ failedDisks = [], self: peer }: Evidence): Problem[] {
   return failedDisks.map(({ path, state, why }) => {
-    const remove = `potluck disk remove ${shellWord(path)}`
     const text =
       state === 'readonly'
         ? {
             what: `the disk ${path} cannot be written to (${why})`,
-            mend: `check it and mount it for writing, or move its blocks away with '${remove}'`,
+            mend: `check it and mount it for writing, or move its blocks away with '${commands.diskRemove(path)}'`,
           }
         : {
             what: `the disk ${path} ${state === 'missing' ? 'is missing' : 'has failed'} (${why})`,
-            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or remove it as lost with '${remove} --lost'; content that other machines have is fetched again`,
+            mend: `${state === 'missing' ? 'mount' : 'repair'} it, or remove it as lost with '${commands.diskRemoveLost(path)}'; content that other machines have is fetched again`,
           }
     return { id: `disk/${path}`, kind: 'disk', peer, ...text }
   })
@@ -217,7 +216,7 @@ function damage({ rotten, hasLostCatalog, hasIncompleteLocks, self: peer }: Evid
   const locks = { what: incompleteLockText, mend: findLockedBlocks.text }
   const rot = {
     what: `${rotten} ${rotten === 1 ? 'block was' : 'blocks were'} found damaged or missing`,
-    mend: "such blocks are fetched again if another machine has them; 'potluck verify' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs",
+    mend: `such blocks are fetched again if another machine has them; '${commands.verify()}' reads all blocks, and ends this report if it finds no more damage; replace a disk on which this recurs`,
   }
   return [
     ...(hasLostCatalog
@@ -301,7 +300,7 @@ function orphanedCopies({ orphans = [], self: peer }: Evidence): Problem[] {
   if (orphans.length === 0) return []
   const size = formatSize(orphans.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0))
   const what = `after a long absence, the cluster has no record of ${counted(orphans.length, 'pin or folder', 'pins or folders')} kept here (${size}); these may be the last copies, or were removed on purpose`
-  const mend = "'potluck pin orphans' on an admin lists them, and can restore or release each"
+  const mend = `'${commands.pinOrphans()}' on an admin lists them, and can restore or release each`
   return [{ id: 'orphans', kind: 'orphans', peer, what, mend }]
 }
 
@@ -317,8 +316,7 @@ function fullDisks({ disks, listed, self: peer }: Evidence): Problem[] {
     const isLow = freeBytes < totalBytes * limits.diskFreePart * margin
     if (!isLow && fullInMs >= problemLimits.fullSoonMs * margin) return []
     const what = isLow ? `only ${freeText(disk)}` : `${freeText(disk)}, enough for about ${spanText(fullInMs)}`
-    const mend =
-      "'potluck gc' deletes data that is no longer needed, and 'potluck folder status --disk' shows how much space folders and their versions use; or add a disk with 'potluck disk add PATH'"
+    const mend = `'${commands.gc()}' deletes data that is no longer needed, and '${commands.folderStatusDisk()}' shows how much space folders and their versions use; or add a disk with '${commands.diskAdd('PATH')}'`
     return [{ id, kind: 'space', peer, what, mend }]
   })
 }
@@ -327,7 +325,7 @@ function fullCapacity({ capacity, listed, self: peer }: Evidence): Problem[] {
   const { heldBytes = 0, bytes = 0 } = capacity ?? {}
   if (bytes === 0 || heldBytes <= bytes * limits.highWaterPart * (listed.has('capacity') ? 0.98 : 1)) return []
   const what = `${formatSize(heldBytes)} of the ${givenSize(bytes)} that this machine offers are used`
-  const mend = "offer more with 'potluck config capacity SIZE', or add a machine with 'potluck invite'"
+  const mend = `offer more with '${commands.configCapacity('SIZE')}', or add a machine with '${commands.invite()}'`
   return [{ id: 'capacity', kind: 'capacity', peer, what, mend }]
 }
 

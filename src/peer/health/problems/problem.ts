@@ -1,5 +1,6 @@
 // Defines a problem and its two wordings: a detailed one for this machine's user, and one without private names for
 // alerts and other members.
+import * as commands from '../../../advice/commands.ts'
 import type { ProblemInfo, ProblemKind } from '../../../api/alerts.ts'
 import type { Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -39,7 +40,7 @@ export function inFolder(
   return { ...details, folder: name, isPrivate, ...((isPrivate || !isHarmless) && { outside }) }
 }
 
-export const seeStatus = "'potluck status' has the details and says what to do"
+export const seeStatus = `'${commands.status()}' has the details and says what to do`
 
 /**
  * The problem for alerts and other members, without names of files or private folders. Its ID is left unchanged, and

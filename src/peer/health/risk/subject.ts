@@ -1,5 +1,6 @@
 // What a risk report is about: this machine, another member, or all machines of a zone.
 // A name that matches both a machine and a zone means the machine.
+import * as commands from '../../../advice/commands.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { siteOf, siteOfZone } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -23,7 +24,7 @@ export function subjectOf(
     if (machine !== undefined) throw new NodeError('REQUEST_INVALID', 'name a machine or a zone, not both')
     const found = zoneNamed(online, zone)
     if (!found)
-      throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; 'potluck members' shows the zones`)
+      throw new NodeError('REF_NOT_FOUND', `no machine is in zone '${zone}'; '${commands.members()}' shows the zones`)
     return found
   }
   if (machine === undefined) return { peers: [members.self] }

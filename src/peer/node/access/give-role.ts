@@ -1,5 +1,6 @@
 // The operation behind `potluck role`: finds the machine, checks that nothing would be lost, and assigns the role.
 // It also builds the problem that a machine reports when it has no role.
+import * as commands from '../../../advice/commands.ts'
 import type { RoleChanged } from '../../../api/cluster.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Trouble } from '../../../core/member.ts'
@@ -39,5 +40,5 @@ export function missingAdmission({ members, ledger }: Components): Trouble | und
     ledger.standingOf(members.self) === 'left'
       ? 'this machine has left its cluster, and is not admitted any more'
       : 'this machine is not admitted to its cluster: no admin has signed its admission, or the admission was overruled'
-  return { what, mend: "ask an admin for a new invite, and run 'potluck join INVITE'" }
+  return { what, mend: `ask an admin for a new invite, and run '${commands.join('INVITE')}'` }
 }

@@ -1,5 +1,6 @@
 // Refuses to change a machine's role, let it leave or forget it, where that would remove the last admin, a private
 // folder's only reader, or the only copy of some content or records.
+import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
@@ -49,7 +50,9 @@ export async function requireMayBecome(
 function requireOtherAdmin({ members, ledger }: Cluster, peer: PeerId): void {
   const admins = members.members().filter((one) => one.state === 'joined' && ledger.roleOf(one.peer) === 'admin')
   if (ledger.roleOf(peer) !== 'admin' || admins.some((admin) => admin.peer !== peer)) return
-  throw refused(`${peer} is the last admin; make another machine an admin first with 'potluck role MACHINE admin'`)
+  throw refused(
+    `${peer} is the last admin; make another machine an admin first with '${commands.role('MACHINE', 'admin')}'`,
+  )
 }
 
 /**
@@ -76,7 +79,9 @@ async function requireOtherReaders(cluster: Cluster, peer: PeerId, options: Abor
   const length = await countSoleReads(cluster, peer, options)
   if (length === 0) return
   const folders = length === 1 ? 'a private folder' : `${length} private folders`
-  throw refused(`${peer} is the only reader of ${folders}; run 'potluck folder grant NAME MACHINE' there first`)
+  throw refused(
+    `${peer} is the only reader of ${folders}; run '${commands.folderGrant('NAME', 'MACHINE')}' there first`,
+  )
 }
 
 async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: number, options: Abortable): Promise<void> {
@@ -85,7 +90,7 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
     .members()
     .filter((one) => one.peer !== peer && one.state === 'joined' && ledger.roleOf(one.peer) !== 'storage')
   const owners = Math.min(copies - 1, others.filter(({ capacity }) => capacity > 0).length)
-  const advice = "give another member room for a copy, or run 'potluck leave' there and invite it as a storage machine"
+  const advice = `give another member room for a copy, or run '${commands.leave()}' there and invite it as a storage machine`
   if (owners === 0 && (members.member(peer)?.capacity ?? 0) > 0)
     throw refused(`${peer} is the only machine that stores some records of names, pins and folders; ${advice}`)
   // Only copies on machines that are online can replace the copy on `peer`.

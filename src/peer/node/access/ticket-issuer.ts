@@ -2,6 +2,7 @@
 // forwarded by a member, or through a relay with the network key from its ticket. The handlers for these routes are
 // registered only once this machine has a stored ticket.
 
+import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { ByteReader, frameOf } from '../../../base/frames.ts'
@@ -86,7 +87,10 @@ export class TicketIssuer implements AsyncDisposable {
     return await this.#inTurn(async () => {
       await this.#store.prune(this.#state)
       if (this.#store.count >= ticketLimits.storedMax)
-        throw new NodeError('REQUEST_INVALID', "this machine has too many open invites; 'potluck rotate' revokes them")
+        throw new NodeError(
+          'REQUEST_INVALID',
+          `this machine has too many open invites; '${commands.rotate()}' revokes them`,
+        )
       const [token, { generation, current }] = [random.bytes(tokenBytes), this.#secrets]
       const unused = { usedBy: undefined, isAssigned: false }
       await this.#store.put(token, { ...terms, ...unused, issuedMs: this.#state.nowMs, generation })

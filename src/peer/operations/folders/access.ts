@@ -1,5 +1,6 @@
 // The operations on private folders: sharing one, granting and revoking access, and recovery.
 // Each method checks its arguments, runs as one operation, and returns the API's types.
+import * as commands from '../../../advice/commands.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -51,7 +52,7 @@ export function folderAccess(deps: AccessDeps): Pick<PeerFolders, 'grant' | 'rev
       if (level !== 'none' && components.ledger.roleOf(peer) === 'storage')
         throw new CoreError(
           'ROLE_REFUSED',
-          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; 'potluck role MACHINE member' makes it a member`,
+          `${machine} is a storage machine, which holds private folders without a grant and cannot read them; '${commands.role('MACHINE', 'member')}' makes it a member`,
         )
       if (level !== 'none') await components.pins.pool.upgrades.requireRoles('a private folder', { signal })
       const changed = await setAccess(components, folder, { peer, level, signal })

@@ -1,4 +1,5 @@
 // `folder scan`, `folder accept` and `folder revert`. Also converts a directory's warnings to the API's types.
+import * as commands from '../../../advice/commands.ts'
 import type { ExistingFiles, HeldInfo } from '../../../api/folder-held.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -46,7 +47,7 @@ export function folderChecks(
         if (!(isOneWay || held || state === 'paused') || !disk.revert)
           throw new NodeError(
             'REQUEST_INVALID',
-            `'${name}' is not receive-only here, and has no held files; 'potluck folder restore' undoes changes that were shared`,
+            `'${name}' is not receive-only here, and has no held files; '${commands.folderRestore()}' undoes changes that were shared`,
           )
         const reverted = await disk.revert({ paths: chosenPaths(folder, paths), signal })
         requireMatch(reverted.files + reverted.skipped.length, paths)
@@ -67,7 +68,7 @@ function requireMatch(files: number, paths: readonly string[] | undefined): void
   if (files === 0 && paths)
     throw new FoldersError(
       'FOLDER_PATH_UNKNOWN',
-      "no file at these paths is waiting to be accepted or reverted; see 'potluck folder status'",
+      `no file at these paths is waiting to be accepted or reverted; see '${commands.folderStatus()}'`,
     )
 }
 
@@ -113,8 +114,7 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
   owner: 'the new version could not be given the previous owner',
   group: 'the new version could not be given the previous group',
   'extended attributes': 'the new version could not be given the previous extended attributes',
-  journal:
-    "database journals are not written, so the database on this disk may lack commits; 'potluck get' fetches both files",
+  journal: `database journals are not written, so the database on this disk may lack commits; '${commands.get()}' fetches both files`,
 }
 
 export function shownChecks({

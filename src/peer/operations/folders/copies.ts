@@ -1,5 +1,6 @@
 // Waits for proven copies of a folder: after a write that asks for them, and before this machine closes a folder that
 // has no directory here.
+import * as commands from '../../../advice/commands.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -63,7 +64,7 @@ export async function requireReplicated(
     if (clock.monotonicMs() - sinceMs >= folderLimits.copiesStalledMs)
       throw new PinsError(
         'COPIES_UNAVAILABLE',
-        `the latest changes in '${name}' have no copies yet, so it stays open; see 'potluck folder status'`,
+        `the latest changes in '${name}' have no copies yet, so it stays open; see '${commands.folderStatus()}'`,
       )
     await sleep(clock, folderLimits.copiesPollMs, signal)
   }

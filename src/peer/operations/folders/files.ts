@@ -4,6 +4,7 @@
 
 import { homedir } from 'node:os'
 import { dirname, extname, join } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { folderOperations } from '../../../api/folders.ts'
 import type { OptionsOf } from '../../../api/operation.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
@@ -96,7 +97,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
         if (original === undefined || !copy || copy.item.type === 'folder')
           throw new FoldersError(
             'FOLDER_PATH_UNKNOWN',
-            `'${file}' is not a conflict copy; 'potluck folder status' lists the conflicts`,
+            `'${file}' is not a conflict copy; '${commands.folderStatus()}' lists the conflicts`,
           )
         const names = keep === 'both' ? await freeName(folder, original) : original.split('/')
         const gone = { names: pathOf(file), item: undefined }

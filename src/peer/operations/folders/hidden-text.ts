@@ -1,14 +1,14 @@
 // What commands and errors say about private folders that this machine cannot read.
 // hidden.ts finds them.
+import * as commands from '../../../advice/commands.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import { counted } from '../../../core/units.ts'
 
 export function accessAdvice(hidden: readonly HiddenFolder[], name = 'NAME'): string {
   const writers = [...new Set(hidden.flatMap((one) => one.writers))].join(' or ')
-  if (writers === '') return "run 'potluck kit restore', since no machine is left that can grant access"
+  if (writers === '') return `run '${commands.kitRestore()}', since no machine is left that can grant access`
   if (hidden.every(({ granted }) => granted)) return `wait until this machine has reached ${writers}`
-  return `run 'potluck folder grant ${shellWord(name)} MACHINE' on ${writers}, with the name of this machine`
+  return `run '${commands.folderGrant(name, 'MACHINE')}' on ${writers}, with the name of this machine`
 }
 
 export const possibleNamesake = (name: string, hidden: readonly HiddenFolder[]): string =>

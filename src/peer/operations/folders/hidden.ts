@@ -1,5 +1,6 @@
 // The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for
 // them first. The messages about them are in hidden-text.ts.
+import * as commands from '../../../advice/commands.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -79,6 +80,6 @@ export async function checkNewName(
   if (isEmptyDirectory)
     throw new NodeError('CONFIRMATION_NEEDED', `${possibleNamesake(name, hidden)}. --yes shares a separate folder`)
   return {
-    note: `this is a new folder, and a private folder that this machine cannot read may have the same name. If you meant that one, remove this one with 'potluck folder rm', and ${accessAdvice(hidden, name)}`,
+    note: `this is a new folder, and a private folder that this machine cannot read may have the same name. If you meant that one, remove this one with '${commands.folderRm()}', and ${accessAdvice(hidden, name)}`,
   }
 }

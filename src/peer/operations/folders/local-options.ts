@@ -1,5 +1,6 @@
 // Folder settings that apply only to this machine: which paths are selected, and whether synchronization is paused.
 import { sep } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import { wholeFolder } from '../../../folders/offline/offline-files.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -58,6 +59,6 @@ export function withDirectory(folder: OpenFolder): OpenFolder {
   if (path !== undefined) return folder
   throw new NodeError(
     'REQUEST_INVALID',
-    `the folder '${name}' has no directory here; 'potluck folder open' gives it one`,
+    `the folder '${name}' has no directory here; '${commands.folderOpen()}' gives it one`,
   )
 }

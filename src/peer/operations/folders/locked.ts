@@ -1,6 +1,7 @@
 // Lists and restores the locked data on this machine. This works even if the folder or the membership is gone.
 // src/folders/locks/locked-folder.ts reads the states.
 
+import * as commands from '../../../advice/commands.ts'
 import type { RestoredFolder } from '../../../api/folder-restore.ts'
 import type { LockedData, LockedFolderInfo } from '../../../api/folder-snapshots.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -75,7 +76,7 @@ export function lockedFolders(
 }
 
 function nothingLocked(name: string): FoldersError {
-  const why = `this machine has no locked state of '${name}' that it can read; 'potluck folder locks' lists what it keeps`
+  const why = `this machine has no locked state of '${name}' that it can read; '${commands.folderLocks()}' lists what it keeps`
   return new FoldersError('FOLDER_UNKNOWN', why)
 }
 

@@ -1,5 +1,6 @@
 // `folder set NAME --private`: the checks before a plain folder is made private, and what the user has to confirm.
 // src/folders/conversion does the work.
+import * as commands from '../../../advice/commands.ts'
 import type { Affected, Converted } from '../../../api/folder-conversion.ts'
 import type { PeerKeys } from '../../../api/operations.ts'
 import { sleep } from '../../../base/clock.ts'
@@ -76,7 +77,7 @@ export async function makePrivate(deps: MakePrivateDeps, name: string, options: 
     throw withEnding(error, 'the folder is unchanged')
   })
   await untilMoved(deps, id, options).catch((error: unknown) => {
-    throw withEnding(error, "the peer keeps trying, and 'potluck folder status' shows the progress")
+    throw withEnding(error, `the peer keeps trying, and '${commands.folderStatus()}' shows the progress`)
   })
   await ownRecoveryKey(online, id, { isShown: false })
   return { changed: true, readers: readersIn(id), ...found }
@@ -104,7 +105,10 @@ async function untilMoved({ needFolders, clock }: MakePrivateDeps, id: string, o
     await sleep(clock, times.folderBusyMs, options.signal)
   }
   if (conversions.successorOf(id) === undefined)
-    throw new NodeError('REQUEST_INVALID', "another machine has changed the folder meanwhile; see 'potluck folder ls'")
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `another machine has changed the folder meanwhile; see '${commands.folderLs()}'`,
+    )
 }
 
 function withEnding(error: unknown, ending: string): unknown {

@@ -1,7 +1,7 @@
 // The sentences with which `folder status`, `status` and `doctor` report a mass change: many of a folder's files were
 // deleted or rewritten in a short time, as by ransomware. No program parses these sentences.
+import * as commands from '../../../advice/commands.ts'
 import type { MassChange } from '../../../api/folder-snapshots.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import type { Trouble } from '../../../core/member.ts'
 
 export function massChangeText(
@@ -12,6 +12,6 @@ export function massChangeText(
   const where = machine === '' ? '' : ` on ${machine}`
   return {
     what: `mass change in ${name}: ${deleted + rewritten} of ${files} files were ${verb}${where}, from ${new Date(at).toLocaleString('sv')}`,
-    mend: `'${undo}' undoes it; if it was intended, 'potluck folder dismiss ${shellWord(name)} ${shellWord(snapshot)}' dismisses this warning`,
+    mend: `'${undo}' undoes it; if it was intended, '${commands.folderDismiss(name, snapshot)}' dismisses this warning`,
   }
 }

@@ -2,6 +2,7 @@
 // which triggers an automatic snapshot. The logic and the permission checks are in src/folders/snapshots.
 
 import type { CID } from 'multiformats/cid'
+import * as commands from '../../../advice/commands.ts'
 import type { FindingInfo } from '../../../api/findings.ts'
 import type { MassChange, SnapshotInfo } from '../../../api/folder-snapshots.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
@@ -9,7 +10,6 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
 import { timeOf } from '../../../core/units.ts'
 import { folderLimits } from '../../../folders/limits.ts'
@@ -180,7 +180,7 @@ export async function massChangesOf({ kept, options }: OpenFolder, { signal }: A
     deleted: loss.deleted,
     rewritten: loss.rewritten,
     deletedOnly: isDeletion,
-    undo: `potluck folder restore ${shellWord(options.name)} --snapshot ${shellWord(name)} --affected-only${isDeletion ? ' --deleted-only' : ''}`,
+    undo: isDeletion ? commands.undoMassDeletion(options.name, name) : commands.undoMassChange(options.name, name),
     ...(isLocal && { local: true }),
   })
   return (await kept.reports.current({ signal })).map(shown)

@@ -1,7 +1,7 @@
 // Reports, for `status` and `doctor`, how much space a folder's history takes and whether the store is out of room.
+import * as commands from '../../../advice/commands.ts'
 import type { FolderInfo } from '../../../api/folders.ts'
 import type { Abortable } from '../../../base/abort.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import type { Trouble } from '../../../core/member.ts'
 import { formatSize } from '../../../core/units.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -53,7 +53,6 @@ function troubleOf(
   name: string,
   facts: { isLean: boolean; isHistory: boolean } & NonNullable<FolderInfo['history']>,
 ): Trouble {
-  const word = shellWord(name)
   const [first] = facts.largest
   const full = "the disk of this machine's store is full"
   if (!facts.isHistory || !first)
@@ -63,13 +62,13 @@ function troubleOf(
         : `${full}, so the folder ${name} is waiting for space`,
       mend: facts.isLean
         ? 'free space on that disk; the folder then stores its copy again by itself'
-        : `free space on that disk, add another with 'potluck disk add PATH', or store no second copy of the files with 'potluck folder set ${word} --lean'`,
+        : `free space on that disk, add another with '${commands.diskAdd('PATH')}', or store no second copy of the files with '${commands.folderSetLean(name)}'`,
     }
   const history = `${formatSize(facts.size)} of earlier versions, with the largest share from ${JSON.stringify(first.path)}`
   return {
     what: facts.isLean
       ? `${full}, so the folder ${name} is lean here (its files have no second copy in the store) until there is room: it has ${history}, which are left to other machines with proven copies`
       : `${full}, and the folder ${name} is waiting for space: no other online machine has a proven copy of its ${history}`,
-    mend: `free space on that disk${facts.isLean ? '' : ', start or add a machine with room'}, or delete versions on all machines with 'potluck folder set ${word} --history-max SIZE' or 'potluck folder purge ${word} ${shellWord(first.path)}'`,
+    mend: `free space on that disk${facts.isLean ? '' : ', start or add a machine with room'}, or delete versions on all machines with '${commands.folderSetHistoryMax(name)}' or '${commands.folderPurge(name, first.path)}'`,
   }
 }

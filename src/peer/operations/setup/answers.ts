@@ -3,6 +3,7 @@
 
 import { realpath } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { Joined } from '../../../api/cluster.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupChange, SetupOptions, SetupResult } from '../../../api/setup.ts'
@@ -25,7 +26,10 @@ export async function checkAnswers(
     if (value !== undefined) parseSetting(key, value, 'setup')
   const decoded = invite === undefined ? undefined : decodeInvite(invite.trim())
   if (decoded && 'key' in decoded && decoded.key.kind === 'hub')
-    throw new NodeError('REQUEST_INVALID', "this invite is for a hub: run 'potluck join' and 'potluck start --hub'")
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `this invite is for a hub: run '${commands.join()}' and '${commands.startHub()}'`,
+    )
   if (!Array.isArray(share)) throw new NodeError('REQUEST_INVALID', 'share must be a list of directories')
   if (share.length > 0 && isStorageTicket(invite))
     throw new NodeError('REQUEST_INVALID', 'this invite is for a storage machine, which has no folders of its own')
@@ -110,7 +114,7 @@ async function mustJoin(
     if (!isOwn && (isOutside || members > 1 || network === 'open'))
       throw new NodeError(
         'IN_CLUSTER',
-        `this machine has joined another cluster, and setup never leaves one; run 'potluck ${isOutside ? 'join INVITE' : 'leave'}' first, or use another --home`,
+        `this machine has joined another cluster, and setup never leaves one; run '${isOutside ? commands.join('INVITE') : commands.leave()}' first, or use another --home`,
       )
     if (!isOwn || isOutside || (await grantsMore(peer, line, signal))) return true
     const others = (await Array.fromAsync(peer.members({ signal })).catch(() => [])).filter(({ self }) => !self)

@@ -3,13 +3,13 @@
 
 import { readdir, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupChange } from '../../../api/setup.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
-import { shellWord } from '../../../base/shell-word.ts'
 import { times } from '../../../core/times.ts'
 import { describeError, NodeError } from '../../home/errors.ts'
 import { withDownloadConsent } from '../folders/downloads.ts'
@@ -98,15 +98,15 @@ const isEmpty = async (path: string): Promise<boolean> => (await readdir(path).c
 function notShared(path: string, why: string): NodeError {
   return new NodeError(
     'CONFIRMATION_NEEDED',
-    `${why}; then repeat the setup. 'potluck folder share ${shellWord(path)} --yes' shares a separate folder instead`,
+    `${why}; then repeat the setup. '${commands.folderShareYes(path)}' shares a separate folder instead`,
   )
 }
 
 async function requireReceivable(path: string, folder: { name: string; path: string | null }): Promise<void> {
   if (folder.path === null && (await isEmpty(path))) return
-  const merge = `, and 'potluck folder open ${shellWord(folder.name)} ${shellWord(path)}' merges the two`
+  const merge = `, and '${commands.folderOpen(folder.name, path)}' merges the two`
   throw new NodeError(
     'REQUEST_INVALID',
-    `the cluster has a folder ${folder.name} already: 'potluck folder share ${shellWord(path)} --name NAME' shares this directory as a separate folder${folder.path === null ? merge : ''}`,
+    `the cluster has a folder ${folder.name} already: '${commands.folderShareAs(path)}' shares this directory as a separate folder${folder.path === null ? merge : ''}`,
   )
 }

@@ -2,6 +2,7 @@
 // household's copies. This file finds or creates it.
 import { lstat, realpath } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import * as commands from '../../../advice/commands.ts'
 import type { Peer } from '../../../api/operations.ts'
 import type { SetupOptions } from '../../../api/setup.ts'
 import type { Abortable } from '../../../base/abort.ts'
@@ -69,7 +70,7 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
   const refuse = (why: string): never => {
     throw new NodeError(
       'REQUEST_INVALID',
-      `a friend's copies need a second home directory for potluck, but ${why}; run 'potluck --home DIRECTORY setup' with a new directory elsewhere`,
+      `a friend's copies need a second home directory for potluck, but ${why}; run '${commands.inHome('DIRECTORY', commands.setup())}' with a new directory elsewhere`,
     )
   }
   if ((await lstat(parent)).dev !== (await lstat(first.path)).dev) refuse(`${first.path} is a mount point`)

@@ -1,5 +1,6 @@
 // The sentences for the reasons of `wait`, for its progress and its error. Machines appear as peer IDs, which the CLI
 // replaces with names.
+import * as commands from '../../../advice/commands.ts'
 import type { WaitReason } from '../../../api/wait.ts'
 import { formatSize } from '../../../core/units.ts'
 
@@ -16,7 +17,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
     `the change of the presence setting is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
   excluded: () => 'the cluster does not accept this machine',
   failed: () => 'an error occurred',
-  paused: () => "it is paused; 'potluck folder resume' continues it",
+  paused: () => `it is paused; '${commands.folderResume()}' continues it`,
   directory: () => 'its directory cannot be synchronized',
   revoked: () => 'this machine no longer has access, so its changes are not shared',
   foreign: () => 'the members of this cluster do not know this folder',
@@ -29,7 +30,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   staged: () => 'changes in a mount cannot be shared',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
-  held: (reason) => `decide about ${filesOf(reason)} with 'potluck folder accept' or 'potluck folder revert'`,
+  held: (reason) => `decide about ${filesOf(reason)} with '${commands.folderAccept()}' or '${commands.folderRevert()}'`,
   writing: (reason) =>
     reason.files
       ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`

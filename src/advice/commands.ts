@@ -1,0 +1,193 @@
+// Every command line that a message suggests, by topic. Callers pass names and paths unquoted, or a placeholder such
+// as `NAME`. `test/cli/quoted-commands.test.ts` checks that the CLI has each command, flag and setting.
+import { shellQuote } from '../base/shell-word.ts'
+
+/** An operand that starts with a dash needs `--` before it. No flag can follow `--`, so the flags then come earlier. */
+function line(name: string, operands: string[], flags: string[] = []): string {
+  const dashed = operands.findIndex((operand) => operand.startsWith('-'))
+  const words = dashed < 0 ? [...operands, ...flags] : operands.toSpliced(dashed, 0, ...flags, '--')
+  return [program(), name, ...words.map(shellQuote)].join(' ')
+}
+
+/** Defines a command with fixed flags. Without operands, the result only names the command. */
+function command(name: string, ...flags: string[]): (...operands: string[]) => string {
+  return (...operands) => line(name, operands, flags)
+}
+
+/** The start of every command line, with `--home` if a home directory is given. */
+export function program(home?: string): string {
+  return home === undefined ? 'potluck' : `potluck --home ${shellQuote(home)}`
+}
+
+/** Makes a command line from this file act on the given home directory. */
+export function inHome(home: string | undefined, commandLine: string): string {
+  return program(home) + commandLine.slice(program().length)
+}
+
+// The peer and its health
+export const setup = command('setup')
+export const setupWithInvite = command('setup', '--invite', 'INVITE')
+export const start = command('start')
+export const startHub = command('start', '--hub')
+export const startListen = command('start', '--listen', 'ADDRESS')
+export const stop = command('stop')
+export const service = command('service')
+export const serviceInstall = command('service install')
+export const serviceRemove = command('service remove')
+export const ui = command('ui')
+export const status = command('status')
+export const statusVerbose = command('status', '--verbose')
+export const doctor = command('doctor')
+export const risk = command('risk')
+export const wait = command('wait')
+export const alertsDismiss = command('alerts dismiss')
+export const alertsTest = command('alerts test')
+
+// Settings
+export const config = command('config')
+export const configAlertsUrl = command('config alerts.url')
+export const configAnnounce = command('config announce')
+export const configBootstrap = command('config bootstrap')
+export const configCapacity = command('config capacity')
+export const configCopies = command('config copies')
+export const configDevices = command('config devices')
+export const configGateway = command('config gateway')
+export const configHubs = command('config hubs')
+export const configLinksHome = command('config links.home')
+export const configListen = command('config listen')
+export const configLockMax = command('config lock.max')
+export const configLockRescue = command('config lock.rescue')
+export const configOffsiteExcept = command('config offsite.except')
+export const configPageOrigins = command('config page.origins')
+export const configPinsOrigins = command('config pins.origins')
+export const configPresence = command('config presence')
+export const configRendezvous = command('config rendezvous')
+export const configS3Domain = command('config s3.domain')
+export const configZone = command('config zone')
+
+// Invites and members
+export const invite = command('invite')
+export const inviteAllFolders = command('invite', '--folders', 'all')
+export const inviteFolders = command('invite', '--folders')
+export const inviteHub = command('invite', '--hub')
+export const inviteMember = command('invite', '--role', 'member')
+export const inviteOnce = (role: string): string => line('invite', [], ['--role', role, '--once'])
+export const inviteStorage = command('invite', '--role', 'storage', '--zone', 'NAME')
+export const inviteStorageOnce = (zone: string): string =>
+  line('invite', [], ['--role', 'storage', '--zone', zone, '--once'])
+export const inviteToZone = command('invite', '--zone', 'NAME')
+export const join = command('join')
+export const leave = command('leave')
+export const forget = command('forget')
+export const members = command('members')
+export const membersJson = command('members', '--json')
+export const role = command('role')
+export const rotate = command('rotate')
+export const rotateExclude = command('rotate --exclude')
+export const recover = command('recover')
+export const recoverAcceptLoss = command('recover', '--accept-loss')
+export const peers = command('peers')
+export const connect = command('connect')
+
+// Content, pins and names
+export const add = command('add')
+export const addOnlyHash = command('add', '--only-hash')
+export const addStdin = command('add', '-')
+export const get = command('get')
+export const pinAdd = command('pin add')
+export const pinLs = command('pin ls')
+export const pinLsRemoved = command('pin ls', '--removed')
+export const pinOrphans = command('pin orphans')
+export const pinRestore = command('pin restore')
+export const pinRm = command('pin rm')
+export const pinRmNow = command('pin rm', '--now')
+export const nameGet = command('name get')
+export const nameLs = command('name ls')
+export const namePolicyForAll = command("name policy ''")
+export const nameRm = command('name rm')
+export const nameSet = command('name set')
+export const nameSetMerge = command('name set', '--merge', 'VALUE')
+
+// Disks
+export const diskAdd = command('disk add')
+export const diskLs = command('disk ls')
+export const diskRemove = command('disk remove')
+export const diskRemoveLost = command('disk remove', '--lost')
+export const gc = command('gc')
+export const verify = command('verify')
+
+// Folders
+export const folder = command('folder')
+export const folderAccept = command('folder accept')
+export const folderClose = command('folder close')
+export const folderCreate = command('folder create')
+export const folderGrant = command('folder grant')
+export const folderKey = command('folder key')
+export const folderLs = command('folder ls')
+export const folderMerge = command('folder merge')
+export const folderMv = command('folder mv')
+export const folderOpen = command('folder open')
+export const folderPut = command('folder put')
+export const folderRecover = command('folder recover')
+export const folderRecoverFrom = command('folder recover', '--from', 'ADDRESS')
+export const folderResume = command('folder resume')
+export const folderRevert = command('folder revert')
+export const folderRm = command('folder rm')
+export const folderSelect = command('folder select')
+export const folderSelectAll = command('folder select', '--all')
+export const folderSetHistoryMax = command('folder set', '--history-max', 'SIZE')
+export const folderSetLean = command('folder set', '--lean')
+export const folderSetNoLean = command('folder set', '--no-lean')
+export const folderSetPath = command('folder set', '--path', 'DIR')
+export const folderSetPrivate = command('folder set', '--private')
+export const folderSetReadsAvailable = command('folder set', '--reads', 'available')
+export const folderSettle = command('folder settle')
+export const folderShare = command('folder share')
+export const folderShareAs = command('folder share', '--name', 'NAME')
+export const folderShareYes = command('folder share', '--yes')
+export const folderStatus = command('folder status')
+export const folderStatusDisk = command('folder status', '--disk')
+
+// The history of a folder
+export const folderDismiss = command('folder dismiss')
+export const folderLocks = command('folder locks')
+export const folderPurge = command('folder purge')
+export const copySnapshot = (name: string, snapshot: string): string =>
+  line('folder restore', [name], ['--snapshot', snapshot, '-o', 'DIR'])
+export const folderRestore = command('folder restore')
+export const folderRestoreAt = (name: string, path: string, at: string): string =>
+  line('folder restore', [name, path], ['--at', at])
+export const restoreSnapshot = (name: string, snapshot: string): string =>
+  line('folder restore', [name], ['--snapshot', snapshot])
+export const undoMassChange = (name: string, snapshot: string): string =>
+  line('folder restore', [name], ['--snapshot', snapshot, '--affected-only'])
+export const undoMassDeletion = (name: string, snapshot: string): string =>
+  line('folder restore', [name], ['--snapshot', snapshot, '--affected-only', '--deleted-only'])
+export const folderSnapshot = command('folder snapshot')
+export const folderSnapshotRemove = command('folder snapshot', '--remove')
+export const folderSnapshots = command('folder snapshots')
+export const folderVersions = command('folder versions')
+
+// Recovery kits
+export const kitCheck = command('kit check')
+export const kitConfirm = command('kit confirm')
+export const kitCreate = command('kit create')
+export const kitLs = command('kit ls')
+export const kitRestore = command('kit restore')
+export const kitRestoreFromPaper = command("kit restore 'KEY' DIR")
+export const kitRevoke = command('kit revoke')
+
+// Access keys, links and mounts
+export const keyCreate = command('key create')
+export const keyCreateForFolder = (key: string, name: string): string => line('key create', [key], ['--folder', name])
+export const keyCreateWithFolderFlag = command('key create', '--folder')
+export const keyKeep = command('key keep')
+export const keyLs = command('key ls')
+export const keyRm = command('key rm')
+export const link = command('link')
+export const linkLs = command('link ls')
+export const linkRm = command('link rm')
+export const mount = command('mount')
+export const mountReadOnly = command('mount', '--read-only')
+export const unmount = command('unmount')
+export const unmountForce = command('unmount --force')
