@@ -1,4 +1,4 @@
-// Every command line that a message suggests, by topic. Callers pass names and paths unquoted, or a placeholder such
+// The potluck commands that messages suggest, by topic. Callers pass names and paths unquoted, or a placeholder such
 // as `NAME`. `test/cli/quoted-commands.test.ts` checks that the CLI has each command, flag and setting.
 import { shellQuote } from '../base/shell-word.ts'
 

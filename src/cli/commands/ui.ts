@@ -3,6 +3,7 @@
 
 import { renderUnicodeCompact } from 'uqr'
 import * as commands from '../../advice/commands.ts'
+import * as systemCommands from '../../advice/system.ts'
 import type { Pairing } from '../../api/devices.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -88,7 +89,7 @@ async function proxiedLinks(peer: Peer): Promise<string[]> {
 
 function tunnelAdvice(url: string): string {
   const { host, port } = new URL(url)
-  return `from another machine, forward the port first: 'ssh -L ${port}:${host} HOST'; with another local port, change the port in the link`
+  return `from another machine, forward the port first: '${systemCommands.forwardPort(port, host)}'; with another local port, change the port in the link`
 }
 
 interface Flags {

@@ -4,12 +4,12 @@ import { existsSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import * as commands from '../../advice/commands.ts'
+import * as systemCommands from '../../advice/system.ts'
 import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { CheckResult } from '../../api/peer.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import { shellWord } from '../../base/shell-word.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
 import { failedCheck, passedCheck } from '../health/safety.ts'
 import { writeSettings } from '../home/config.ts'
@@ -28,7 +28,7 @@ interface AutostartDeps {
   system?: HostSystem
 }
 
-const lingerAdvice = "'sudo loginctl enable-linger $USER'"
+const lingerAdvice = `'${systemCommands.enableLinger}'`
 /** Shown if systemd's lingering (running after logout) could not be enabled, as on Debian without polkit. */
 export const lingerWarning = `the service stops when you log out; to keep it running, run ${lingerAdvice}`
 
@@ -154,7 +154,7 @@ export class Autostart {
   async #prepareHome(owner: Owner | undefined): Promise<Ports> {
     const home = this.#home
     if (owner && hasFilesOfRoot(home.path)) {
-      const advice = `stop its peer, and run 'chown -R ${owner.name}: ${shellWord(home.path)}', also for its folders and disks`
+      const advice = `stop its peer, and run '${systemCommands.changeOwner(owner.name, home.path)}', also for its folders and disks`
       throw new NodeError(
         'SERVICE_FAILED',
         `the service would run as ${owner.name}, but potluck's home directory has files owned by root; ${advice}`,

@@ -1,6 +1,7 @@
 // Sentences about the state of a mount, and about what to do on a system that lacks FUSE. Pure.
 
 import * as commands from '../../advice/commands.ts'
+import * as systemCommands from '../../advice/system.ts'
 import type { MountInfo } from '../../api/mounts.ts'
 
 export function stagedText({ staged, stagedWhy }: Pick<MountInfo, 'staged' | 'stagedWhy'>): string {
@@ -27,15 +28,14 @@ export function mountLine(mount: MountInfo): string {
   ].join('; ')
 }
 
-const packages = "'sudo apt install fuse3' or 'sudo dnf install fuse3 fuse3-libs'"
+const packages = `'${systemCommands.installFuseWithApt}' or '${systemCommands.installFuseWithDnf}'`
 
 /** What is missing and how to install it, by error code of fuse-napi. */
 const lacks: Record<string, string> = {
   EFUSEDEPENDENCY: `libfuse3 cannot be loaded: install it with ${packages}`,
   EFUSEHELPER: `fusermount3 is missing: install it with ${packages}`,
   EFUSEVERSION: 'libfuse3 is too old: upgrade it',
-  EFUSEDEVICE:
-    "/dev/fuse is missing, or this user may not use it: run 'sudo modprobe fuse' and check its permissions; a container needs '--device /dev/fuse --cap-add SYS_ADMIN'",
+  EFUSEDEVICE: `/dev/fuse is missing, or this user may not use it: run '${systemCommands.loadFuse}' and check its permissions; a container needs '--device /dev/fuse --cap-add SYS_ADMIN'`,
 }
 
 /** What to install, and how to use WebDAV instead. Undefined on Linux and macOS unless `code` means FUSE is missing. */
@@ -48,8 +48,7 @@ export function missingFuseText(system: string, code = '', message = ''): string
         : { ...lacks, EFUSEMISSING: message, EFUSEBINARY: message }[code]
   const clients: Record<string, string> = {
     darwin: 'open http://127.0.0.1:8081/ with Go > Connect to Server in the Finder',
-    win32:
-      "install rclone and WinFsp and run 'rclone config create potluck webdav url=http://127.0.0.1:8081 vendor=owncloud user=files pass=SECRET --obscure' and 'rclone mount potluck: P: --vfs-cache-mode writes'",
+    win32: `install rclone and WinFsp and run '${systemCommands.configureRclone}' and '${systemCommands.mountWithRclone}'`,
   }
   const client = clients[system] ?? 'open dav://127.0.0.1:8081/ in the file manager'
   return (
