@@ -248,7 +248,7 @@ export class Disk implements FolderDisk {
     await this.#baseline.establish(options)
     // Scan changed ignore files first, so that other machines get the new rules before any other change.
     if (this.#exclusions.needsScan && this.#mode !== 'receive')
-      await this.#scanner.checkPaths(new Set(ruleFileNames), options)
+      await this.#scanner.checkPaths(new Set(ruleFileNames).difference(this.#exclusions.shortenedFiles), options)
   }
 
   async scan({ rehash = false, ...options }: Abortable & { rehash?: boolean } = {}): Promise<void> {

@@ -39,6 +39,15 @@ export function rulesInForce({ path, local, shared, synced }: RuleFileVersions):
   return rules
 }
 
+/** True if the local version only lacks some of the shared version's rules. Takes the result of `rulesInForce`. */
+export function onlyDeletesRules([local, shared]: readonly string[]): boolean {
+  if (local === undefined || shared === undefined || local === shared) return false
+  const kept = new Set(local.split('\n'))
+  // Deleting a negation ignores more, as a new rule does.
+  const remaining = shared.split('\n').filter((rule) => kept.has(rule) || rule.startsWith('!'))
+  return remaining.join('\n') === local
+}
+
 export function unreadableRules(path: string, cause: unknown): FoldersError {
   return new FoldersError('FOLDER_PAUSED', `the rules in '${path}' cannot be read: ${sentenceOf(cause)}`)
 }

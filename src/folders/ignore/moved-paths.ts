@@ -11,7 +11,7 @@ const any = Number.POSITIVE_INFINITY
 const movedPath = row('ignored path', { path: text('path', any), origin: text('path', any), isFolder: flag })
 /**
  * A `path` that stays ignored because a rule matches `origin`: its path before a local move, or the target to which it
- * could not follow a remote move. A path may be listed with several origins.
+ * has not followed a move yet (see also moved-rules.ts). A path may be listed with several origins.
  */
 export type MovedPath = TypeOf<typeof movedPath>
 const movedPaths = message(list('list of ignored paths', movedPath, any), { refuse: invalid })

@@ -60,10 +60,11 @@ export class DirectoryMoves {
         continue
       }
       await parents.need(parentOf(move.to)).catch(() => {})
-      await this.#carryOut(move, isUnderWay).catch((error: unknown) => {
+      const isMoved = await this.#carryOut(move, isUnderWay).catch((error: unknown) => {
         this.#deps.onUnrecorded()
         throw error
       })
+      if (isMoved) await this.#deps.exclusions.releaseBelow(move.from)
     }
   }
 
@@ -143,7 +144,8 @@ export class DirectoryMoves {
     }
   }
 
-  #carryOut(move: DirectoryMove, isUnderWay: (path: string) => boolean): Promise<void> {
+  /** True if the directory was renamed. */
+  #carryOut(move: DirectoryMove, isUnderWay: (path: string) => boolean): Promise<boolean> {
     const { files, index, root, turns } = this.#deps
     return turns.run(async () => {
       const breaks = new Breaks(this.#deps.clock)
@@ -152,7 +154,7 @@ export class DirectoryMoves {
         entries.push(entry)
         await breaks.due()
       }
-      if (!(await this.#isSafe(move, entries, isUnderWay).catch(() => false))) return
+      if (!(await this.#isSafe(move, entries, isUnderWay).catch(() => false))) return false
       // Record the intent first, or a crash would make the move look like the user's own.
       await index.write([{ moving: move }])
       await files.rename(root.at(move.from), root.at(move.to)).catch(() => {})
@@ -160,6 +162,7 @@ export class DirectoryMoves {
       await this.finish(entries)
       // Have locally deleted files scanned at their new paths. They are missing there, but no watcher event says so.
       for (const { newPath } of deleted) this.#deps.onChanged(newPath)
+      return !index.get(move.from)
     })
   }
 

@@ -13,7 +13,7 @@ import { evictedBy, stubOf } from '../../../content/files/system/placeholders.ts
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
-import { rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
+import { onlyDeletesRules, rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
 import { ignoring, isNeverShared, rulesText } from '../../ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
@@ -27,14 +27,16 @@ import type { UserFiles } from '../fs/user-files.ts'
 import type { FileIndex } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { Selection } from '../selection/selection.ts'
+import type { Spellings } from '../unicode/spellings.ts'
 import { KnownSystemFiles } from './known-system-files.ts'
-import { keepIgnored, openMovedPaths, type Renamed } from './moved-ignores.ts'
+import { keepAheadOfMoves, keepIgnored, openMovedPaths, type Renamed } from './moved-ignores.ts'
 import { MovedOrigins } from './moved-origins.ts'
 
 export interface ExclusionsDeps {
   files: UserFiles
   index: FileIndex
   root: Root
+  spellings: Spellings
   table: Table
   state: Pick<FolderState, 'traceDirectories'>
   shared: SharedLookup | undefined
@@ -58,6 +60,11 @@ export class Exclusions {
   readonly #reads = new Turns()
   /** Set when the rules change, and cleared when a full scan starts. */
   needsScan = false
+  /**
+   * The ignore files whose unshared edit only deletes rules. They are shared after other changes, since other machines
+   * need a rule until they have the move that made it obsolete.
+   */
+  readonly shortenedFiles = new Set<string>()
   /** See `rulesText`. Undefined until the rules have been read. */
   #text: string | undefined
   #ignores = ignoring('')
@@ -163,6 +170,11 @@ export class Exclusions {
     })
   }
 
+  /** Calls `releaseVacated` for the contents of a directory that the puller has renamed. */
+  releaseBelow(directory: string): Promise<void> {
+    return this.releaseVacated([...this.#moved.paths.filter((path) => path.startsWith(`${directory}/`))])
+  }
+
   /** True if the rules have changed since the disk was last compared with the whole state, even across a restart. */
   get areNew(): boolean {
     return this.#text !== undefined && hashOfRules(this.#text) !== this.#deps.index.rules
@@ -184,7 +196,10 @@ export class Exclusions {
     if (text === this.#text) return
     await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {
+      const folderId = this.#deps.shared?.folderId ?? ''
+      await keepAheadOfMoves({ ...this.#deps, moved: this.#moved }, { folderId, rules: text })
       await this.#moved.setRules(text)
+      await this.#origins.follow()
       this.#text = text
       this.#ignores = ignoring(text)
       this.#systemFiles &&= new SystemFiles(text)
@@ -215,7 +230,10 @@ export class Exclusions {
       const isShared = sharedFiles.has(name) || item !== undefined
       if (isShared) this.#unshared.delete(name)
       const local = isShared ? read : this.#orDeleted(name, read)
-      rules.push(...rulesInForce({ path, local, synced, shared: sharedFiles.get(name) }))
+      const versions = rulesInForce({ path, local, synced, shared: sharedFiles.get(name) })
+      if (onlyDeletesRules(versions)) this.shortenedFiles.add(name)
+      else this.shortenedFiles.delete(name)
+      rules.push(...versions)
     }
     return rulesText(rules, this.#orDeleted(syncthingRulesName, await this.#readSyncthing()))
   }

@@ -1,16 +1,20 @@
-// Keeps files ignored when a local move of their directory means that their ignore rule no longer matches them.
+// Keeps files ignored when their rule no longer matches them, because their directory was moved on this machine or the
+// rule was updated ahead of a move.
 import type { Table } from '../../../core/ports.ts'
 import type { Ignores } from '../../ignore/left-out.ts'
 import { type MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
+import { type ListLocal, MovedRules } from '../../ignore/moved-rules.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { UserFiles } from '../fs/user-files.ts'
 import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import type { Spellings } from '../unicode/spellings.ts'
 
 interface Deps {
   files: UserFiles
   index: FileIndex
   root: Root
+  spellings: Spellings
   moved: MovedPaths
   ignores: Ignores
 }
@@ -27,6 +31,27 @@ export function openMovedPaths(table: Table, folderId: string): MovedPaths {
   return new MovedPaths(table.get(key), (value) => table.write([{ put: key, value }]))
 }
 
+/** Adds the paths whose rules were updated for a move to `moved`. Call it before new `rules` take effect. */
+export async function keepAheadOfMoves(
+  deps: Omit<Deps, 'ignores'> & { table: Table },
+  { folderId, rules }: { folderId: string; rules: string },
+): Promise<void> {
+  const { files, index, root, table, moved } = deps
+  const key = `disk/closed.${folderId}/last-rules`
+  const before = Buffer.from(table.get(key) ?? []).toString()
+  if (before === rules) return
+  const list: ListLocal = async (directory) => {
+    const names = await namesIn(deps, directory)
+    const paths = names.map((name) => pathIn(directory, name)).filter((path) => index.get(path)?.item.type !== 'file')
+    const stats = await files.statAll(paths.map((path) => root.at(path)))
+    return stats.map((now, at) => ({ path: paths[at]!, isFolder: now instanceof Error || now?.kind === 'folder' }))
+  }
+  await moved.update(await new MovedRules(before, rules).find(moved.all, list))
+  // The search finds nothing on a disk that was unmounted meanwhile, and must then be repeated.
+  if (before !== '') await root.require()
+  await table.write([{ put: key, value: Buffer.from(rules) }])
+}
+
 /** Adds the ignored paths of renamed directories to `moved`; true if it changed. Call it before sharing the renames. */
 export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean> {
   const { files, root, index, moved, ignores } = deps
@@ -34,7 +59,7 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   const directories = await directoriesOf(deps, renamed)
   const [found, vacated] = [[] as MovedPath[], new Set<string>()]
   for (const [to, from] of directories) {
-    const { names } = await files.list(root.at(to)).catch(() => ({ names: [] }))
+    const names = await namesIn(deps, to)
     // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
     for (const name of names)
       if (moved.has(pathIn(to, name)) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(pathIn(to, name))
@@ -52,6 +77,12 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
     }
   }
   return await moved.update(found, ({ path }) => !vacated.has(path))
+}
+
+/** The names in a directory, as a scan spells them; none if it cannot be listed. */
+async function namesIn({ files, root, spellings }: Omit<Deps, 'ignores'>, directory: string): Promise<string[]> {
+  const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] }))
+  return names.map((name) => spellings.listed(directory, name))
 }
 
 /** Maps renamed directories' new paths to their old ones. Without stable inodes, only their files reveal the move. */

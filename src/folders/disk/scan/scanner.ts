@@ -135,7 +135,7 @@ export class Scanner {
     { makeWay, ...options }: Abortable & WalkOptions,
     unvisited?: Set<string>,
   ): Promise<void> {
-    const { index, origins, turns, clock } = this.#deps
+    const { index, origins, turns, clock, exclusions } = this.#deps
     origins.expire()
     this.#lateMoves.expire()
     const some = new Set<string>()
@@ -145,7 +145,7 @@ export class Scanner {
       some.clear()
       if (batch.length === 0) return
       // A rule may have been added since these paths were listed.
-      await this.#deps.exclusions.read(options)
+      await exclusions.read(options)
       const askedMs = clock.monotonicMs()
       const bytes = await turns.run(() => {
         this.#readMs += clock.monotonicMs() - askedMs
@@ -155,6 +155,7 @@ export class Scanner {
       const isSmall = bytes <= diskLimits.editsBytes
       most = isSmall ? Math.min(2 * most, folderLimits.smallEditsAtOnce) : folderLimits.editsAtOnce
     }
+    const last: string[] = []
     const ordered = index.in('').next().done ? paths : inRenameOrder(this.#deps, paths)
     for await (const next of ordered) {
       options.signal?.throwIfAborted()
@@ -165,11 +166,14 @@ export class Scanner {
       }
       for (const path of typeof next === 'string' ? [next] : next) {
         unvisited?.delete(path)
-        some.add(path)
+        if (exclusions.shortenedFiles.has(path)) last.push(path)
+        else some.add(path)
       }
       if (some.size >= most) await processBatch().then(makeWay)
     }
+    for (const path of last) some.add(path)
     await processBatch()
+    if (last.length > 0) await exclusions.read(options)
   }
 
   /**

@@ -112,6 +112,7 @@ export class ScanScheduler {
     while (watchQueue.isStarting) await sleep(clock, diskLimits.watcherPollMs, signal).then(makeWay)
     const hasMissed = watchQueue.takeMissed()
     const { events } = watchQueue
+    const deletesRules = exclusions.shortenedFiles.size > 0
     await this.#checkSuspects(signal, { withBusy: true })
     if (hasMissed || isDue || !this.isScanned || exclusions.needsScan) {
       const isRoutine = this.isScanned && !hasMissed && !exclusions.needsScan && scanner.again.size === 0
@@ -136,6 +137,8 @@ export class ScanScheduler {
       onChecked()
       if (exclusions.needsScan) return await this.pass(signal)
     }
+    // A deleted rule applied until the scan had shared its ignore file.
+    if (deletesRules && exclusions.needsScan) return await this.pass(signal)
     if (scanner.again.size > 0) return times.folderBusyMs
     const untilScanMs = Math.max(0, Math.ceil(this.#scannedAtMs + this.#scanEveryMs - clock.monotonicMs()))
     return Math.min(
