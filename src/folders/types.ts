@@ -286,7 +286,7 @@ export interface Warning {
   /**
    * `syncthing rules`: the path is an ignore file that applies on this disk only. `evicted`: the folder is lean, and a
    * cloud service has replaced the file with a placeholder. `left behind`: it is ignored, and its directory has moved.
-   * `ignored before`: it stays ignored because a rule matches its path from before a move.
+   * `ignored before`: it stays ignored because a rule matches its path from before a move, or after an expected one.
    */
   losses: readonly (Loss | 'syncthing rules' | 'evicted' | 'left behind' | 'ignored before')[]
 }
