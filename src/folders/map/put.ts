@@ -19,6 +19,7 @@ export interface Put {
   /** Marks the item as a conflict copy of content that was written at this time. */
   copyOfMs?: number | undefined
   from?: Edit['from']
+  isDistinct?: Edit['isDistinct']
 }
 
 export async function putState(
@@ -47,10 +48,10 @@ export async function putTagged(
 ): Promise<{ state: State; result: (string | undefined)[]; items: Put['item'][] }> {
   const unknown = puts.filter(({ before }) => before === undefined).map(({ names }) => names.join('/'))
   const shown = await deps.nodes.shownAtAll(state.top, unknown)
-  const edits = puts.map(({ names, item, before, copyOfMs, from }) => {
+  const edits = puts.map(({ names, item, before, copyOfMs, from, isDistinct }) => {
     const path = names.join('/')
     const replaced = before === undefined ? shown.get(path) : undefined
-    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from }
+    return { path, before: replaced ? tagOf(replaced) : (before ?? undefined), now: item, copyOfMs, from, isDistinct }
   })
   const by = author.isExact ? { ...author, disk: { isFromDisk: () => false } } : author
   const edited = await editAndFollow(deps, state, edits, {

@@ -39,9 +39,17 @@ export function committable(batch: readonly BatchEntry[]): BatchEntry[] {
 
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
   const deleted = new Map(batch.filter(({ now }) => !now).map(({ path, before }) => [path, before]))
+  const tags = new Map(batch.map(({ path, before }) => [path, before]))
+  const movedDirectories = new Map<string, string>()
+  for (const { path, now, origin } of batch)
+    if (now?.type === 'folder' && origin && origin.path !== path && tags.get(origin.path) === origin.tag)
+      movedDirectories.set(path, origin.path)
+  const vacated = new Set(movedDirectories.values())
   return batch.map(({ path, before, now, stored, origin, isBeside }) => {
     // A file that is renamed over another continues the history of the replaced file, so it is not a move.
     const isMoved = origin && before === null && deleted.get(origin.path) === origin.tag && origin.cid === stored?.cid
-    return { path, before, now: now && { ...now, stored }, from: isMoved ? origin : undefined, isBeside }
+    const from = isMoved || movedDirectories.has(path) ? origin : undefined
+    const isDistinct = now?.type === 'folder' && before !== null && (movedDirectories.has(path) || vacated.has(path))
+    return { path, before, now: now && { ...now, stored }, from, isDistinct, isBeside }
   })
 }

@@ -135,12 +135,12 @@ export class MountCommitter {
   }
 
   get #hasRetry(): boolean {
-    return this.#why !== undefined || this.#deps.moves.waiting.size > 0
+    return this.#why !== undefined || this.#deps.moves.isWaiting
   }
 
   /** Shares one batch. Returns the reason if some changes could not be shared. */
   async #share(): Promise<string | undefined> {
-    const { overlay, databases, rules, local } = this.#deps
+    const { overlay, databases, rules, local, moves } = this.#deps
     await setFragmentsAside(this.#deps, this.#record)
     await dropRepeated(this.#deps, rules.stranded, this.#record)
     const ofDatabases = await databases.settle(this.#record).catch(sentenceOf)
@@ -150,14 +150,17 @@ export class MountCommitter {
     if (ofRules) batch = batch.filter(({ path }) => isRulesPath(path.split('/')))
     else await this.#release()
     for (const one of batch) {
-      if ((one.now && this.#deps.moves.keepsLocal(one.path)) || (await rules.isLocal(one))) one.local = 'due'
+      if (await rules.isLocal(one)) one.local = 'due'
       else if (one.now && local.entryAt(one.path)?.local) one.isBeside = true
     }
+    await moves.noteBatch(batch)
     const ofLocal = await this.#keepLocal(batch.filter(({ local }) => local))
     const ofShared = await this.#store(batch.filter((one) => !one.local && lacksContent(one)))
     batch = committable(batch)
     await rules.keepDeletions(batch)
     await this.#commit(batch)
+    // Record the tags of directories with new local files, and move the files that were waiting for this commit.
+    if (!ofRules && batch.length > 0) await moves.follow()
     return ofRules ?? ofShared ?? ofLocal ?? ofDatabases
   }
 
@@ -169,7 +172,6 @@ export class MountCommitter {
     const { overlay, rules, moves } = this.#deps
     await moves.follow()
     for (const path of await rules.released()) {
-      if (moves.keepsLocal(path)) continue
       using holds = new DisposableStack()
       const place = await overlay.hold(path, holds)
       if (!overlay.changed.has(place)) this.add([place])

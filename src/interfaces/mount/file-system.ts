@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { MountCommitter } from './committer.ts'
 import { ContentReader } from './content-reader.ts'
 import { MountDatabases } from './databases.ts'
+import { DueMoves } from './due-moves.ts'
 import { EntryCache } from './entry-cache.ts'
 import { cutOff, newInode } from './inode.ts'
 import { MountJournal } from './journal.ts'
@@ -54,7 +55,7 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   const lower = { ...deps, entries, staging, reader, contents, local, removed, layers, overlay, journal }
   const databases = new MountDatabases(lower)
   const rules = new Rules({ ...lower, databases }, directory)
-  const moves = new LocalMoves({ ...lower, rules })
+  const moves = new LocalMoves({ ...lower, rules, due: new DueMoves({ ...lower, rules }, directory) })
   const committer = new MountCommitter({ ...lower, databases, rules, moves })
   const parts = { ...lower, databases, committer, room: new StagingRoom({ ...lower, committer }) }
   const files: OpenFiles = new OpenFiles(parts)
@@ -79,12 +80,14 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
   await databases.pinInherited().catch(() => {})
   // Ignore failures, so that the folder is readable on a full disk. The first write reports the error.
   await journal.compact().catch(() => {})
+  // Ignore failures: the next commit tries again and reports them.
+  await moves.resume().catch(() => {})
   if (records.length > 0 || local.mayExist || !removed.isEmpty) committer.schedule()
   entries.clear()
 
   const changed = async (): Promise<void> => {
     entries.clear()
-    const [hasMoves] = await Promise.all([moves.noteChange().catch(() => true), replaced.check()])
+    const [hasMoves] = await Promise.all([moves.hasWork().catch(() => true), replaced.check()])
     if (hasMoves) committer.schedule()
   }
   const takeIn = (): Promise<Pending> => {

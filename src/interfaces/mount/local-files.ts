@@ -61,14 +61,13 @@ export class LocalFiles {
   }
 
   /**
-   * Renames a local entry to `to`, which must not exist, and removes the directories that become empty. It is
-   * synchronous, so that no program opens either path meanwhile. Returns false if `to` cannot be created. Durable after
-   * `sync`.
+   * Renames a local entry and removes the directories that become empty. Returns false if `to` exists or cannot be
+   * created. Durable after `sync`.
    */
   move(from: string, to: string): boolean {
     const parents = [...withAncestors([parentOf(to)])]
     // No parent may be a file or a symbolic link. A link could lead outside the directory of local files.
-    if (parents.some((path) => this.entryAt(path)?.local)) return false
+    if (this.entryAt(to) || parents.some((path) => this.entryAt(path)?.local)) return false
     const isMoved = unlessAbsent(() => {
       mkdirSync(dirname(this.diskPathOf(to)), { recursive: true, mode: 0o755 })
       renameSync(this.diskPathOf(from), this.diskPathOf(to))

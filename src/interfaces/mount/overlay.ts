@@ -1,6 +1,7 @@
 // The tree that a mount shows. A path that is open, in use or changed on this machine has a place in memory (`Place` in
 // inode.ts). All other paths are looked up in the local files and the folder (layers.ts).
 import { Lru } from '../../base/lru.ts'
+import { withAncestors } from '../../folders/map/moved-directories.ts'
 import { contentOf, type Inode, inodeOf, isBeingWritten, newInode, type Place, setInode } from './inode.ts'
 import type { Layers } from './layers.ts'
 import { mountLimits } from './limits.ts'
@@ -29,6 +30,7 @@ export class Overlay {
     mountLimits.pathsRemembered,
   )
   #commits = 0
+  #moving: Promise<unknown> | undefined
 
   constructor(entries: Layers) {
     this.#entries = entries
@@ -38,6 +40,17 @@ export class Overlay {
   noteCommit(): void {
     this.#commits++
     this.#entries.clear()
+  }
+
+  /** Runs `move`, which moves local files to `targets`. Lookups wait meanwhile, so that none sees half a swap. */
+  async whileMoving(targets: ReadonlySet<string>, move: () => Promise<void>): Promise<void> {
+    const moved = move().finally(() => {
+      for (const [path] of this.#local) if (!withAncestors([path]).isDisjointFrom(targets)) this.#local.delete(path)
+      this.#moving = undefined
+      this.noteCommit()
+    })
+    this.#moving = moved.catch(() => {})
+    await moved
   }
 
   /** Undefined unless the path is open, in use or changed. */
@@ -79,6 +92,7 @@ export class Overlay {
   async list(path: string): Promise<Map<string, Attributes>> {
     const commits = this.#commits
     const listing = new Map<string, Attributes>(await this.#entries.list(path))
+    if (this.#moving) await this.#moving
     if (commits !== this.#commits) return await this.list(path)
     for (const child of this.#below.get(path) ?? []) {
       const [place, name] = [this.#places.get(child), nameOf(child)]
@@ -141,6 +155,7 @@ export class Overlay {
   async #withEntry<T>(path: string, use: (place: Place | undefined, entry: Entry | undefined) => T): Promise<T> {
     const commits = this.#commits
     const entry = this.#places.has(path) ? undefined : await this.#entries.lookup(path)
+    if (this.#moving) await this.#moving
     return commits === this.#commits ? use(this.#places.get(path), entry) : await this.#withEntry(path, use)
   }
 

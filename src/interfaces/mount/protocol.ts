@@ -45,6 +45,8 @@ export interface Change {
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Entry, 'stored' | 'copyOfMs'>) | undefined
   from?: { path: string; tag: string } | undefined
+  /** A different directory has taken over the path; see `Edit.isDistinct`. */
+  isDistinct?: boolean | undefined
   /** The writer has not seen the folder's entry at this path. If the two differ, this becomes a conflict copy. */
   isBeside?: true | undefined
 }
@@ -68,6 +70,19 @@ export interface Room {
   sentBytes?: number | undefined
 }
 
+export interface KnownDirectory {
+  path: string
+  /** The tag that the mount last saw: empty if the folder lacked the directory, and undefined if it is unknown. */
+  tag: string | undefined
+}
+
+export interface Locations {
+  /** The directories that have been moved, in the order of the request. */
+  moves: [path: string, now: string][]
+  /** The tags of the requested paths, and of the new paths and their ancestors, from the same state as `moves`. */
+  tags: [path: string, tag: string][]
+}
+
 /** What the mount asks of the peer. */
 export interface PeerCalls {
   /** Looks up one path. If `isAll` is true, `entries` is the complete listing of its parent directory. */
@@ -89,8 +104,8 @@ export interface PeerCalls {
   room(): Promise<Room>
   /** The parsed ignore files of the folder. Throws if one cannot be read. */
   rules(): Promise<string[]>
-  /** The present paths of these directories, which may have been moved. Those that the folder does not have are left out. */
-  locate(directories: string[]): Promise<[path: string, now: string][]>
+  /** Finds where these directories have been moved, even if others have taken their paths. */
+  locate(directories: KnownDirectory[]): Promise<Locations>
   /**
    * Has the peer rename a path in the mounted directory, so that the kernel sees the rename. The mount's process must
    * not do this itself, because it could not be killed while it waits for its own file system.

@@ -36,6 +36,8 @@ interface RulesDeps {
   databases: MountDatabases
 }
 
+const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
+
 export class Rules {
   /** Local files that are not ignored: incomplete files, unmerged SQLite logs, and files in a read-only mount. */
   readonly stranded = new Set<string>()
@@ -81,9 +83,12 @@ export class Rules {
   }
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
-  readonly ignores = (path: string, isFolder: boolean): boolean => {
-    const original = path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
-    if (this.#moved.has(path) || this.#moved.has(original)) return true
+  readonly ignores = (path: string, isFolder: boolean): boolean =>
+    this.#moved.has(path) || this.#moved.has(originalPathOf(path)) || this.matches(path, isFolder)
+
+  /** Like `ignores`, but false for a path that is ignored only because of a move. */
+  matches(path: string, isFolder: boolean): boolean {
+    const original = originalPathOf(path)
     return this.#ignores(path, isFolder) || (original !== path && this.#ignores(original, isFolder))
   }
 
@@ -102,6 +107,19 @@ export class Rules {
     )
     const taken = new Set(shared.map(([, next]) => next.path))
     await this.#moved.update(found, ({ path }) => !taken.has(path))
+  }
+
+  /** Keeps local entries that have yet to move ignored, even if their rules match only their targets. */
+  async keepLeftBehind(targets: ReadonlyMap<string, string>): Promise<void> {
+    const added = [...targets]
+      .map(([path, origin]) => ({ path, origin, isFolder: this.#deps.local.entryAt(path)?.type === 'folder' }))
+      .filter(({ path, origin, isFolder }) => this.ignores(path, isFolder) || this.matches(origin, isFolder))
+    await this.#moved.update(added.filter((one) => !this.#moved.includes(one)))
+  }
+
+  /** Undoes `keepLeftBehind` for paths whose entries are gone, so that shared files can use them. */
+  async releaseVacated(paths: ReadonlySet<string>): Promise<void> {
+    await this.#moved.update([], ({ path }) => !paths.has(path))
   }
 
   async isLocal({ path, now, origin, content, stored }: BatchEntry): Promise<boolean> {

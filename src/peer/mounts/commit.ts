@@ -20,10 +20,10 @@ export async function commitChanges(
 ): Promise<(string | null)[]> {
   const unseen = changes.flatMap(({ path, isBeside: isUnseen }) => (isUnseen ? path : []))
   const taken = await state.nodes.shownAtAll(state.state.top, unseen)
-  const puts = changes.map(({ path, before, now, from, isBeside: isUnseen }): Put => {
+  const puts = changes.map(({ path, before, now, from, isDistinct, isBeside: isUnseen }): Put => {
     const [names, item, other] = [path.split('/'), now && itemOf(now), taken.get(path)?.item]
     if (!item || !other || isSameContent(other, item))
-      return { names, item, copyOfMs: now?.copyOfMs, before: isUnseen ? null : before, from }
+      return { names, item, copyOfMs: now?.copyOfMs, before: isUnseen ? null : before, from, isDistinct }
     const copyOfMs = Math.round(nowMs)
     return {
       names: names.with(-1, conflictName(names.at(-1)!, machineOf(options), copyOfMs)),

@@ -16,7 +16,6 @@ import { FoldersError } from '../../folders/errors.ts'
 import { GitRepairer } from '../../folders/git/repairer.ts'
 import { rulesInForce } from '../../folders/ignore/in-force.ts'
 import { allSystemFiles } from '../../folders/ignore/system-files.ts'
-import { locateDirectories } from '../../folders/map/moved-directories.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { StateLookup } from '../../folders/state/lookup.ts'
@@ -27,6 +26,7 @@ import { writable } from '../operations/folders/files.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { commitChanges } from './commit.ts'
 import { MountContent } from './content.ts'
+import { locate } from './locate.ts'
 import { storeStaged } from './store-staged.ts'
 import { patienceFor, roomOf, type SurroundingsDeps } from './surroundings.ts'
 import { lookUp, pagesOf, type Tree } from './tree.ts'
@@ -91,7 +91,7 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly room: PeerCalls['room'] = () => this.#run(async (folder) => roomOf(this.#deps, folder))
 
   readonly locate: PeerCalls['locate'] = (directories) =>
-    this.#run(async ({ state }) => [...(await locateDirectories(state.nodes, state.state.top, directories))])
+    this.#run((folder) => locate(this.#treeOf(folder), directories))
 
   readonly rules: PeerCalls['rules'] = () =>
     this.#run(async (folder, signal) => {

@@ -69,7 +69,10 @@ export class World {
     report: async () => {},
     makeRoom: async () => {},
     room: async () => ({}),
-    locate: async (paths) => Object.entries(this.moved).filter(([path]) => paths.includes(path)),
+    locate: async (known) => ({
+      moves: known.flatMap(({ path, tag }) => (tag !== '' && this.moved[path] ? [[path, this.moved[path]]] : [])),
+      tags: known.map(({ path }) => [path, this.folder.get(path)?.tag ?? '']),
+    }),
     rules: async () => this.rules,
     store: async (given) => {
       const contents = structuredClone(given)

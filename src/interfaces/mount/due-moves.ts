@@ -1,0 +1,103 @@
+// Records which local files of a mount have yet to follow a directory that another machine has moved. A move is noticed
+// by the change of the directory's version tag. The new tags and the moves are saved together, so that no move is
+// planned twice: after a swap, that would move the files back.
+import { existsSync, readFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { codeOf } from '../../base/errors.ts'
+import { withAncestors } from '../../folders/map/moved-directories.ts'
+import type { EntryCache } from './entry-cache.ts'
+import type { LocalFiles } from './local-files.ts'
+import { childOf, nameOf, parentOf } from './paths.ts'
+import type { PeerCalls } from './protocol.ts'
+import { replaceFile } from './replace-file.ts'
+import type { Rules } from './rules.ts'
+
+interface DueMovesDeps {
+  peer: PeerCalls
+  entries: EntryCache
+  local: LocalFiles
+  rules: Rules
+}
+
+const nothingSaved = JSON.stringify({ tags: [], targets: [] })
+
+export class DueMoves {
+  /** The new path of each local entry that has yet to move, by its present path. */
+  readonly targets: Map<string, string>
+  readonly #deps: DueMovesDeps
+  readonly #file: string
+  /** The last seen tag of each of `#directories`; empty if the folder lacked it. */
+  #tags: Map<string, string>
+  #saved: string
+
+  constructor(deps: DueMovesDeps, directory: string) {
+    this.#deps = deps
+    this.#file = join(directory, 'local-moves')
+    this.#saved = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : nothingSaved
+    const { tags, targets } = JSON.parse(this.#saved)
+    this.#tags = new Map(tags)
+    this.targets = new Map(targets)
+  }
+
+  /** True if a directory has changed, or has gained its first or lost its last local file, since `update`. */
+  async isOutdated(): Promise<boolean> {
+    const directories = this.#directories()
+    for (const path of directories) {
+      const entry = await this.#deps.entries.lookup(path)
+      if (this.#tags.get(path) !== (entry?.type === 'folder' ? entry.tag : '')) return true
+    }
+    return directories.length !== this.#tags.size
+  }
+
+  /** Adds the moves since the last call to `targets`. Durable after `save`. */
+  async update(): Promise<void> {
+    const { peer, local, rules } = this.#deps
+    if (!(await this.isOutdated())) return
+    const found = await peer.locate(this.#directories().map((path) => ({ path, tag: this.#tags.get(path) })))
+    const moves = new Map(found.moves)
+    for (const [path, target] of this.targets)
+      this.targets.set(path, childOf(moves.get(parentOf(target)) ?? parentOf(target), nameOf(target)))
+    for (const [directory, to] of moves)
+      for (const name of local.namesIn(directory)) {
+        const [path, target] = [childOf(directory, name), childOf(to, name)]
+        const isFolder = local.entryAt(path)?.type === 'folder'
+        const isIgnored = rules.ignores(path, isFolder) || rules.matches(target, isFolder)
+        if (isIgnored && withAncestors([path]).isDisjointFrom(this.targets)) this.targets.set(path, target)
+      }
+    for (const [path, target] of this.targets) if (path === target) this.targets.delete(path)
+    this.#tags = new Map(found.tags)
+  }
+
+  /** Forgets the directories at these paths, and the moves out of them. True if there were any. Durable after `save`. */
+  forget(paths: readonly string[]): boolean {
+    const known = new Set(paths).intersection(this.#tags)
+    for (const path of known) this.#tags.delete(path)
+    for (const path of this.targets.keys()) if (known.has(parentOf(path))) this.targets.delete(path)
+    return known.size > 0
+  }
+
+  async save(): Promise<void> {
+    // Missing directories are left out, so that each start searches for them once more.
+    const text = JSON.stringify({ tags: [...this.#tags].filter(([, tag]) => tag), targets: [...this.targets] })
+    if (text === this.#saved) return
+    try {
+      await replaceFile(this.#file, text)
+      this.#saved = text
+    } catch (error) {
+      if (codeOf(error) !== 'ENOSPC' || this.targets.size > 0) throw error
+      // Deletions must work on a full disk. Unlike outdated tags, missing ones cannot cause a wrong move.
+      await rm(this.#file, { force: true })
+      this.#saved = nothingSaved
+    }
+  }
+
+  /** The unignored directories of local files, and the directories of `targets`. Parents come first. */
+  #directories(): string[] {
+    const { local, rules } = this.#deps
+    const all = ['']
+    for (const directory of all)
+      for (const path of local.directoriesIn(directory)) if (!rules.ignores(path, true)) all.push(path)
+    return [...withAncestors([...all, ...this.targets.values().map(parentOf)])].sort()
+  }
+}

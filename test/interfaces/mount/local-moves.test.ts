@@ -1,0 +1,219 @@
+// A mount's ignored files follow directories whose paths are used again. The folder is a real map.
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { join, relative } from 'node:path'
+import { test } from 'node:test'
+import { putTagged } from '../../../src/folders/map/put.ts'
+import { locateReplaced } from '../../../src/folders/map/replaced-directories.ts'
+import { commitChanges } from '../../../src/peer/mounts/commit.ts'
+import { locate } from '../../../src/peer/mounts/locate.ts'
+import { lookUp, pagesOf } from '../../../src/peer/mounts/tree.ts'
+import { fileOf, Machine } from '../../folders/machines.ts'
+import { World } from './world.ts'
+
+const folder = { type: 'folder', mode: 0o755 }
+
+class MapWorld extends World {
+  other = new Machine('other')
+  storedFiles = 0
+
+  /** Makes the directories a, b and c, each with an ignored `key` that contains the directory's name. */
+  async fill(rules) {
+    const { other } = this
+    const put = async (puts, options) => {
+      other.nowMs += 10
+      const author = { ...options, writer: 'mount~1', nowMs: other.nowMs }
+      const { state, result } = await putTagged(other.deps, other.state, puts, author)
+      other.state = state
+      return result
+    }
+    const tree = () => ({ nodes: other.deps.nodes, state: other.state, put })
+    Object.assign(this.peer, {
+      lookup: (path) => lookUp(tree(), path),
+      list: async ({ path }) => ({ entries: (await Array.fromAsync(pagesOf(tree(), path))).flat() }),
+      locate: (directories) => locate(tree(), directories),
+      store: async (all) =>
+        all.map(() => fileOf(`${++this.storedFiles}`)).map((one) => ({ ...one, cid: `${one.cid}` })),
+      commit: (changes) => commitChanges({ state: tree() }, changes),
+    })
+    this.rules = [rules]
+    await other.edit([...'abc'].map((path) => ({ path, now: folder })))
+    await this.start()
+    for (const name of 'abc') await this.write(`${name}/key`, name)
+    await this.settle()
+    return this
+  }
+
+  /** Has the other machine move some directories and make others, in one change. */
+  async move(moves, made = []) {
+    await this.other.writeOut()
+    const tagAt = (path) => this.other.disk.get(path)?.tag
+    const origins = new Map(Object.entries(moves).map(([path, to]) => [to, { path, tag: tagAt(path) }]))
+    const edits = [...new Set([...Object.entries(moves).flat(), ...made])].map((path) => {
+      const now = origins.has(path) || made.includes(path) ? folder : undefined
+      return { path, before: tagAt(path), now, from: origins.get(path), isDistinct: true }
+    })
+    this.other.nowMs += 10
+    await this.other.edit(edits)
+  }
+
+  async settle() {
+    await this.fs.changed()
+    assert.equal((await this.fs.committer.flush()).why, undefined)
+  }
+
+  /** Checks the local files, also after a restart, and that none was shared. */
+  async expect(texts, { restarts = true } = {}) {
+    await this.settle()
+    const top = join(this.directory, 'local')
+    const files = fs.readdirSync(top, { recursive: true, withFileTypes: true }).filter((one) => one.isFile())
+    const paths = files.map(({ parentPath, name }) => join(parentPath, name))
+    const found = Object.fromEntries(paths.map((path) => [relative(top, path), fs.readFileSync(path, 'utf8')]))
+    assert.deepEqual([found, this.storedFiles], [texts, 0])
+    if (restarts) await (await this.start()).expect(texts, { restarts: false })
+  }
+
+  /** Runs a flush in which every rename after the first `count` fails, then restarts. False if none failed. */
+  async crashAfter(count) {
+    let left = count
+    const failing = (owner, name, real = owner[name]) =>
+      this.mock.method(owner, name, (...paths) => (left-- > 0 ? real(...paths) : assert.fail('crashed')))
+    const mocks = [failing(fs, 'renameSync'), failing(fs.promises, 'rename')]
+    syncBuiltinESMExports()
+    await this.fs.changed()
+    await this.fs.committer.flush()
+    for (const { mock } of mocks) mock.restore()
+    syncBuiltinESMExports()
+    await this.start()
+    return left < 0
+  }
+}
+
+const skip = process.platform === 'win32' && 'Windows has no mounts'
+const withKeys = (name, rules, work) =>
+  test(name, { skip }, async (t) => {
+    using world = await new MapWorld(t).fill(rules)
+    await work(world)
+  })
+const keysAfter = (moves) => Object.fromEntries([...'abc'].map((name) => [`${moves[name] ?? name}/key`, name]))
+const anchored = (moves) => `/${Object.keys(keysAfter(moves)).join('\n/')}`
+const swap = { a: 'b', b: 'a' }
+
+for (const [kind, moves, made, renames] of [
+  ['a reuse', { a: 'o' }, ['a'], ['ao']],
+  ['a swap', swap, [], ['at', 'ba', 'tb']],
+  ['a chain', { a: 'b', b: 'o' }, [], ['bo', 'ab']],
+  ['a rotation', { a: 'b', b: 'c', c: 'a' }, [], ['ct', 'bc', 'ab', 'ta']],
+]) {
+  withKeys(`ignored files follow ${kind} that was made while the folder was not mounted`, 'key', async (world) => {
+    await world.move(moves, made)
+    await (await world.start()).expect(keysAfter(moves))
+  })
+
+  test(`ignored files follow ${kind}, with a crash at any step`, { skip }, async (t) => {
+    for (let count = 0, hasCrashed = true; hasCrashed; count++) {
+      using world = await new MapWorld(t).fill(anchored({}))
+      await world.move(moves, made)
+      world.rules = [anchored(moves)]
+      hasCrashed = await world.crashAfter(count)
+      await world.expect(keysAfter(moves))
+    }
+  })
+
+  test(`${kind} in the mount is published and not followed again, with a crash at any step`, { skip }, async (t) => {
+    for (let count = 0, hasCrashed = true; hasCrashed; count++) {
+      using world = await new MapWorld(t).fill('key')
+      const { other } = world
+      for (const [from, to] of renames) await world.fs.names.rename(from, to)
+      for (const path of made) await world.fs.names.make(path, folder).then(() => world.write('a/key', 'new'))
+      hasCrashed = await world.crashAfter(count)
+      await world.expect({ ...keysAfter(moves), ...(made[0] && { 'a/key': 'new' }) })
+      const known = Array.from(other.disk, ([path, { tag }]) => ({ path, tag }))
+      const replaced = await locateReplaced(other.deps.nodes, other.state.top, known)
+      assert.deepEqual(Object.fromEntries(replaced), kind === 'a chain' ? { b: 'o' } : moves)
+      assert.deepEqual(Object.fromEntries((await world.peer.locate(known)).moves), moves)
+    }
+  })
+}
+
+withKeys('a file in use follows once it is closed, and newer files stay', 'key\n*.new', async (world) => {
+  const handle = await world.write('a/key', '!', { offset: 1, closes: false })
+  await world.move(swap)
+  await world.expect(keysAfter({}), { restarts: false })
+  await world.write('a/x.new', 'new')
+  await world.settle()
+  await world.move({ b: 'o' }, ['b'])
+  await world.settle()
+  world.fs.names.release(handle)
+  await world.expect({ 'o/key': 'a!', 'a/key': 'b', 'c/key': 'c', 'a/x.new': 'new' })
+})
+
+withKeys('a file whose new path is taken stays for good, and is not shared', anchored({}), async (world) => {
+  const handle = await world.fs.names.open('a/key', {})
+  await world.move({ a: 'o' }, ['a'])
+  world.rules = [anchored({ a: 'o' })]
+  await world.settle()
+  await world.write('o/key', 'new')
+  world.fs.names.release(handle)
+  await world.expect({ ...keysAfter({}), 'o/key': 'new' })
+  await world.fs.names.remove('o/key')
+  await world.expect(keysAfter({}))
+})
+
+withKeys('a file follows when its rule is updated after the move', anchored({}), async (world) => {
+  await world.move({ a: 'o', b: 'p' }, ['a'])
+  await world.expect(keysAfter({}))
+  world.rules = [anchored({ a: 'o', b: 'p' })]
+  await world.expect(keysAfter({ a: 'o', b: 'p' }))
+  await world.write('a/key', 'public')
+  await world.settle()
+  assert.equal(world.storedFiles, 1)
+})
+
+withKeys('a file follows its own directory if the replacement was moved too', 'key', async (world) => {
+  await world.move({ a: 'o' }, ['a'])
+  await world.move({ a: 'p' })
+  await world.expect(keysAfter({ a: 'o' }))
+})
+
+withKeys('a file stays in the replacement of a directory that got a backup name', 'key', async (world) => {
+  await world.move({ a: 'a.old' }, ['a'])
+  await world.expect(keysAfter({}))
+})
+
+withKeys('swapped files keep their modes, and no program sees half a swap', 'key', async (world) => {
+  const { names, local } = world.fs
+  await names.use('a/key', (inode) => names.setAttributes(inode, { mode: 0o600 }))
+  await world.settle()
+  await world.move(swap)
+  const [move, modes] = [local.move.bind(local), []]
+  world.mock.method(local, 'move', (from, to) => {
+    modes.push(Promise.all(['a/key', 'b/key'].map((path) => names.use(path, ({ mode }) => mode))))
+    return move(from, to)
+  })
+  await world.expect(keysAfter(swap))
+  assert.deepEqual(await Promise.all(modes), Array(3).fill([0o644, 0o600]))
+})
+
+withKeys('a log stays with a database that cannot follow', '/a/key\n/b/key\n/c/key\n*-wal', async (world) => {
+  await world.write('a/key-wal', 'log')
+  await world.settle()
+  await world.move({ a: 'o' }, ['a'])
+  await world.expect({ ...keysAfter({}), 'a/key-wal': 'log' })
+})
+
+withKeys('local files without recorded tags open unchanged, and follow later moves', 'key', async (world) => {
+  await world.move(swap)
+  fs.rmSync(join(world.directory, 'local-moves'))
+  await (await world.start()).expect(keysAfter({}))
+  await world.move(swap)
+  await world.expect(keysAfter(swap))
+})
+
+withKeys('an unrelated change starts no search and no commit', 'key', async (world) => {
+  const mocks = [world.mock.method(world.peer, 'locate'), world.mock.method(world.fs.committer, 'schedule')]
+  await world.other.write('a/other', 'text')
+  await world.settle()
+  for (const { mock } of mocks) assert.equal(mock.callCount(), 0)
+})
