@@ -62,8 +62,8 @@ async function compareFetch(
   await using scope = new AsyncDisposableStack()
   const own: Figure = { what, unit, values: [], others: [] }
   const cpu: Figure = { what: `${what}: CPU time of both sides`, unit: 's', values: [], others: [] }
-  const peak = (side: string): Figure => ({ what: `${what}: peak memory of the ${side}`, unit: 'MB', values: [] })
-  const [memory, served] = [peak('receiver'), peak('sender')]
+  const peak = (who: string): Figure => ({ what: `${what}: peak memory of who ${who}`, unit: 'MB', values: [] })
+  const [memory, served] = [peak('fetches'), peak('serves')]
   const contenders: ({ fetch: OtherFetcher['fetch']; values: number[] } | undefined)[] = []
   const server = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))
   const fetcher = scope.use(new Role<FetchCommand, RoleAnswer>('fetch-role', signal))

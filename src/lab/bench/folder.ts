@@ -38,8 +38,8 @@ export async function benchFolder(options: BenchOptions): Promise<BenchResult> {
     many: comparedFigure(`first copy of ${files} files of 4 KiB`, 's'),
     large: comparedFigure(`first copy of ${formatSize(sizeBytes)}`, 's'),
     lean: comparedFigure(`first copy of ${formatSize(sizeBytes)}, lean on both machines`, 's'),
-    change: comparedFigure('median time to sync a small change', 'ms'),
-    moved: figure(`transferred after overwriting one byte of ${formatSize(sizeBytes)}`, 'MB'),
+    change: comparedFigure('a small change is on the other machine after, median of some', 'ms'),
+    moved: figure(`moved for one byte overwritten in ${formatSize(sizeBytes)}`, 'MB'),
   }
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)

@@ -52,14 +52,14 @@ export async function benchIdle(options: IdleOptions): Promise<BenchResult> {
     return [
       { what: `${what}, per machine`, unit, values },
       {
-        what: `${what}, daily mean including periodic checks`,
+        what: `${what}, over a day with its batches`,
         unit,
         values: values.map((rate) => (rate * betweenMs + mean(batches)) / dayMs),
       },
     ]
   }
   const pairs = [
-    pair('CPU time', '%', 'cpuMs', 100),
+    pair('processor time', '%', 'cpuMs', 100),
     pair('sent, without TCP headers', 'kB/h', 'sentBytes', hourMs / 1e3),
     pair('written to files', 'kB/h', 'writtenBytes', hourMs / 1e3),
   ]

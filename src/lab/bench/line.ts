@@ -27,13 +27,13 @@ export async function benchLine(options: BenchOptions): Promise<BenchResult> {
   const files = Math.min(options.files, filesInDeep)
   const large = await largeFile(directory, sizeBytes)
   const [flat, deep] = [await folder(directory, 'flat', files, 1), await folder(directory, 'deep', files, levels)]
-  const delayed = figureBeside(`get one file over a 100 Mbit/s link, ${delayMs} ms round-trip time`, 'MB/s', 'no delay')
-  const deeper = figureBeside(
-    `get ${files} files ${levels} levels deep over that link`,
-    'files/s',
-    'all in one directory',
+  const delayed = figureBeside(
+    `get one file over a line of 100 Mbit/s, ${delayMs} ms there and back`,
+    'MB/s',
+    'no delay',
   )
-  const three = figureBeside('get one file from three machines, each over such a link', 'MB/s', 'from one machine')
+  const deeper = figureBeside(`get ${files} files ${levels} levels deep over that line`, 'files/s', 'all in one folder')
+  const three = figureBeside('get one file from three machines with such a line each', 'MB/s', 'from one')
   for (let run = 0; run < runs; run++) {
     say(`a link with latency: run ${run + 1} of ${runs}`)
     const length = { roundTripMs: 0, bytesPerSecond }

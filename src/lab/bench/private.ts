@@ -44,9 +44,9 @@ export async function benchPrivate(options: BenchOptions): Promise<BenchResult> 
       ceiling: { what: 'a plain folder', values: costs.plain.map((cost) => cost[key]) },
     })
     figures.push(
-      figure('time from sharing until a second machine has all files', 's', 'seconds'),
-      figure("size of that reader's home directory", 'MB', 'readerMb'),
-      figure("size of a holder's home directory", 'MB', 'holderMb'),
+      figure('from sharing until a second machine has all', 's', 'seconds'),
+      figure('the home of that reader', 'MB', 'readerMb'),
+      figure('the home of a holder', 'MB', 'holderMb'),
     )
     await rm(source, { recursive: true })
   }

@@ -19,11 +19,11 @@ type Peer = Role<ReachCommand, ReachAnswer>
 
 export async function benchReach(options: BenchOptions): Promise<BenchResult> {
   const { runs, say } = options
-  const warm = figure('first block from a known peer, through a connected relay', 'round trips')
+  const warm = figure('first block of a peer met before, through a connected relay', 'round trips')
   const cold = figure('the same through a relay that is not connected yet', 'round trips')
   const loopback = figure('connection to first block on loopback', 'ms')
   const relayed = figureBeside('transfer through a relay', 'MB/s', 'direct')
-  const again = figure('time to first block after the only relay is killed and restarted', 's')
+  const again = figure('its only relay killed and started again, to first block', 's')
   for (let run = 0; run < runs; run++) {
     say(`run ${run + 1} of ${runs}`)
     const directory = join(options.directory, String(run))

@@ -46,14 +46,14 @@ export async function benchRecords({ directory, runs, signal, say }: BenchOption
 function emptyFigures() {
   return {
     writes: figureBeside(`quorum writes, ${inFlight} in flight`, 'writes/s', 'durable writes to one catalog'),
-    reads: figureBeside(`quorum reads, ${inFlight} in flight`, 'reads/s', 'bare requests and responses'),
+    reads: figureBeside(`quorum reads, ${inFlight} in flight`, 'reads/s', 'bare requests and answers'),
     writesSlowest: figure('quorum writes at half that load, p99', 'ms'),
     readsSlowest: figure('quorum reads at half that load, p99', 'ms'),
     writesAlone: figureBeside('quorum writes, one at a time', 'writes/s', 'durable writes to one catalog'),
-    readsAlone: figureBeside('quorum reads, one at a time', 'reads/s', 'bare requests and responses'),
-    newsAtOwners: figure('delay from a write to watchers on its owners, p99', 'ms'),
-    newsAtOthers: figure('delay from a write to a watcher on a member that stores no records, p99', 'ms'),
-    noticed: figure('time until all members mark a killed member dead', 's'),
+    readsAlone: figureBeside('quorum reads, one at a time', 'reads/s', 'bare requests and answers'),
+    newsAtOwners: figure('until watchers at owners hear of a write, p99', 'ms'),
+    newsAtOthers: figure('until a watcher at a member that holds nothing hears of a write, p99', 'ms'),
+    noticed: figure('until a killed member is shown dead by all', 's'),
   }
 }
 

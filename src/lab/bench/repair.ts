@@ -64,15 +64,15 @@ function emptyFigures({ pins, pinnedBytes, sizeBytes, budget }: RepairOptions) {
   return {
     rate: figureBeside('repair, durable', 'MB/s', `fetch of ${size} from one peer, durable`),
     replacing: figure(
-      `until ${pins} pins of ${formatSize(pinnedBytes)} have ${copies} copies again, from the first reassignment`,
+      `until ${pins} pins of ${formatSize(pinnedBytes)} have ${copies} copies again, from the first given away`,
       's',
     ),
-    killed: figure('the same, including failure detection', 's'),
-    copied: figureBeside('data copied by the repair', 'MB', 'data on the killed member'),
-    serving: figureBeside(`${get}, on a member that sends repair data`, 's', 'without a repair'),
-    servingLoss: figure('throughput lost to the repair', '%'),
-    repairing: figureBeside(`${get}, on a member that receives repair data`, 's', 'without a repair'),
-    repairingLoss: figure('throughput lost to the repair', '%'),
+    killed: figure('the same from the kill', 's'),
+    copied: figureBeside('copied for that', 'MB', 'what the killed member held'),
+    serving: figureBeside(`${get}, by one that serves them`, 's', 'without'),
+    servingLoss: figure('speed that it loses', '%'),
+    repairing: figureBeside(`${get}, by one that repairs`, 's', 'without'),
+    repairingLoss: figure('speed that it loses', '%'),
   }
 }
 
@@ -175,14 +175,10 @@ async function measurePlanning({
 }: Pick<RepairOptions, 'runs' | 'plannedPins' | 'signal' | 'say'>): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const members of plannedMembers) {
-    const of = `${plannedPins} pins on ${members} members`
-    const planning: Figure = { what: `planning the repair of ${of}`, unit: 's', values: [] }
-    const round: Figure = {
-      what: `the coordinator's next round, including messages and records`,
-      unit: 's',
-      values: [],
-    }
-    const heap: Figure = { what: `memory for ${of}`, unit: 'MB', values: [] }
+    const of = `${plannedPins} pins of ${members} members`
+    const planning: Figure = { what: `planning a change of ${of}`, unit: 's', values: [] }
+    const round: Figure = { what: `a round of a driver after it, messages and records included`, unit: 's', values: [] }
+    const heap: Figure = { what: `memory of ${of}`, unit: 'MB', values: [] }
     for (let run = 0; run < runs; run++) {
       say(`timing the planning of a repair for ${members} members, run ${run + 1} of ${runs}`)
       using planner = new Role<PlanningCommand, PlanningAnswer>('planning-role', signal)

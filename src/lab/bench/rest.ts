@@ -15,13 +15,13 @@ const settleMs = 5_000
 const restMs = 5_000
 
 export async function benchRest({ directory, runs, signal, say }: BenchOptions): Promise<BenchResult> {
-  const ready = figure('startup time of a peer', 's')
-  const memory = figure('memory of an idle peer', 'MB')
-  const processor = figure('CPU time of an idle peer', '%')
+  const ready = figure('from the command to a ready peer', 's')
+  const memory = figure('memory of a peer at rest', 'MB')
+  const processor = figure('processor time of a peer at rest', '%')
   const status = figure("'potluck status'", 's')
   for (let at = 0; at < runs; at++) {
     signal.throwIfAborted()
-    say(`an idle peer: run ${at + 1} of ${runs}`)
+    say(`a peer at rest: run ${at + 1} of ${runs}`)
     const home = ['--home', join(directory, 'at-rest')]
     await using peer = launch(...home, 'start', ...quiet)
     ready.values.push(await secondsOf(() => once(peer.stdout, 'data', { signal })))

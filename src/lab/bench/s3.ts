@@ -135,13 +135,8 @@ async function get(client: BenchClient, key: string, expectedBytes: number): Pro
 async function measureListing(options: BenchOptions): Promise<Figure> {
   const { files } = options
   const few = files > fewObjects ? fewObjects : Math.ceil(files / 10)
-  const ceiling = { what: `with ${few} objects`, values: await pageMs(options, few) }
-  return {
-    what: `one listing page of a bucket with ${files} objects`,
-    unit: 'ms',
-    values: await pageMs(options, files),
-    ceiling,
-  }
+  const ceiling = { what: `of ${few} objects`, values: await pageMs(options, few) }
+  return { what: `a listing page of ${files} objects`, unit: 'ms', values: await pageMs(options, files), ceiling }
 }
 
 async function peakMegabytes(pid: number | undefined): Promise<number> {

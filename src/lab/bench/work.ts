@@ -81,7 +81,7 @@ async function measure(kind: string, options: WorkOptions, note: Note): Promise<
     for (const machine of machines) machine.takePeakBytes()
     const move = (): Promise<void> => rename(join(path, `tree-${run - 1}`), join(path, `tree-${run}`)).then(waitForAll)
     note('CPU time of renaming all files', 's', total(await usageDuring(machines, move), 'cpuMs') / 1e3)
-    note('peak private memory during the rename', 'MB', Math.max(...machines.map((one) => one.takePeakBytes())) / 1e6)
+    note('peak private memory meanwhile', 'MB', Math.max(...machines.map((one) => one.takePeakBytes())) / 1e6)
     await machines.pop()!.ask({ do: 'stop' })
     const restarted = stack.use(new Machine(signal))
     const used = await usageDuring(machines, async () => {

@@ -27,7 +27,7 @@ test('the pins of a killed member are copied once, and the figures show it', asy
       say: (line) => said.push(line),
     })
     const values = (what: RegExp) => figures.find((figure) => what.test(figure.what))
-    const copied = values(/^data copied/)
+    const copied = values(/^copied/)
     assert.ok(copied!.values[0]! > 0)
     // Nodes of the DAGs come on top of the bytes, and a fetch that stalls asks another member.
     assert.ok(copied!.values[0]! >= copied!.ceiling!.values[0]!)
