@@ -1,4 +1,5 @@
-// Commands of the operating system and of other programs that messages suggest.
+// Commands of the operating system and of other programs that messages suggest. They are only shown to the user, who
+// pastes them into a shell. The commands of potluck itself are in commands.ts.
 import { shellQuote, shellWord } from '../base/shell-word.ts'
 
 export const enableLinger = 'sudo loginctl enable-linger $USER'
