@@ -8,10 +8,12 @@ import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
 import { MovedPaths } from '../../folders/ignore/moved-paths.ts'
+import { type ListLocal, MovedRules } from '../../folders/ignore/moved-rules.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
 import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
+import { withAncestors } from '../../folders/map/moved-directories.ts'
 import type { BatchEntry } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
 import type { MountDatabases } from './databases.ts'
@@ -43,6 +45,7 @@ export class Rules {
   readonly stranded = new Set<string>()
   readonly #deps: RulesDeps
   readonly #moved: MovedPaths
+  readonly #lastRulesFile: string
   #isRead = false
   #text = ''
   #ignores = ignoring('')
@@ -52,6 +55,7 @@ export class Rules {
 
   constructor(deps: RulesDeps, directory: string) {
     this.#deps = deps
+    this.#lastRulesFile = join(directory, 'last-rules')
     const file = join(directory, 'moved-ignores')
     this.#moved = new MovedPaths(existsSync(file) ? readFileSync(file) : undefined, (bytes) => replaceFile(file, bytes))
   }
@@ -75,11 +79,34 @@ export class Rules {
     const shared = await peer.rules().catch(sentenceOf)
     if (typeof shared === 'string') return shared
     const text = rulesText([...own, ...shared], syncthing)
-    if (text !== this.#text || !this.#isRead) await this.#moved.setRules(text)
+    if (text !== this.#text || !this.#isRead) {
+      await this.#keepAheadOfMoves(text)
+      await this.#moved.setRules(text)
+    }
     this.#isRead = true
     if (text !== this.#text)
       [this.#text, this.#ignores, this.#systemFiles] = [text, ignoring(text), new SystemFiles(text)]
     return undefined
+  }
+
+  /** Keeps files ignored whose rules were updated for a move that has not arrived. Call it before `text` applies. */
+  async #keepAheadOfMoves(text: string): Promise<void> {
+    const [{ local, overlay }, file] = [this.#deps, this.#lastRulesFile]
+    const before = !this.#isRead && existsSync(file) ? readFileSync(file, 'utf8') : this.#text
+    if (before === text) return
+    const written = [...overlay.changed].flatMap(({ path, inode }) => (inode ? path : []))
+    const staged = Map.groupBy(withAncestors(written), parentOf)
+    const list: ListLocal = async (directory) => {
+      const paths = new Set(staged.get(directory))
+      for (const name of local.namesIn(directory)) paths.add(childOf(directory, name))
+      return Array.from(paths, (path) => ({
+        path,
+        isFolder: staged.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder',
+      }))
+    }
+    await this.#moved.update(await new MovedRules(before, text).find(this.#moved.all, list))
+    // Ignore failures, so that deletions are shared on a full disk.
+    await replaceFile(file, text).catch(() => {})
   }
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */

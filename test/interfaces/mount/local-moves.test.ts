@@ -217,3 +217,24 @@ withKeys('an unrelated change starts no search and no commit', 'key', async (wor
   await world.settle()
   for (const { mock } of mocks) assert.equal(mock.callCount(), 0)
 })
+
+for (const isMounted of [true, false])
+  withKeys(
+    `a rule that is updated before the move shares nothing, mounted: ${isMounted}`,
+    anchored({}),
+    async (world) => {
+      world.rules = [anchored({ a: 'o' })]
+      if (!isMounted) await world.start()
+      await world.expect(keysAfter({}))
+      await world.move({ a: 'o' }, ['a'])
+      await world.expect(keysAfter({ a: 'o' }))
+    },
+  )
+
+withKeys('a new file that is still open is not shared when its rule is updated', 'key\n/a/log', async (world) => {
+  const handle = await world.write('a/log', 'log', { closes: false })
+  world.rules = ['key\n/o/log']
+  await world.settle()
+  world.fs.names.release(handle)
+  await world.expect({ ...keysAfter({}), 'a/log': 'log' })
+})
