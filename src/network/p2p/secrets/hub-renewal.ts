@@ -105,8 +105,8 @@ export function serveHubRenewal(deps: HubRenewalDeps): Promise<() => Promise<voi
 export class HubRenewal extends WakeableWorker implements Disposable {
   readonly name = 'renewing hubs'
   readonly #deps: HubRenewalDeps
-  /** The generation that each hub has acknowledged. */
-  readonly #acknowledged = new Map<PeerId, number>()
+  /** The key that each hub has acknowledged. A generation would not identify it: concurrent rotations share one. */
+  readonly #acknowledged = new Map<PeerId, Uint8Array>()
   readonly #stop: () => void
 
   constructor(deps: HubRenewalDeps) {
@@ -134,10 +134,11 @@ export class HubRenewal extends WakeableWorker implements Disposable {
     let missed = 0
     for (const { peer, protocols } of network.connected()) {
       if (!protocols.includes(protocol) || membership.proven(peer) || isForgotten(peer)) continue
-      if (this.#acknowledged.get(peer) === renewal.generation) continue
+      const acknowledged = this.#acknowledged.get(peer)
+      if (acknowledged && sameBytes(acknowledged, renewal.networkKey)) continue
       try {
         await this.#send(peer, renewal, { signal })
-        this.#acknowledged.set(peer, renewal.generation)
+        this.#acknowledged.set(peer, renewal.networkKey)
       } catch (error) {
         signal.throwIfAborted()
         missed++

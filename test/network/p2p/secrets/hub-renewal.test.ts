@@ -14,6 +14,7 @@ import {
 import { deriveKeys } from '../../../../src/network/p2p/secrets/keys.ts'
 import { signRotation } from '../../../../src/network/p2p/secrets/rotation-message.ts'
 import { type Rotation, rotated, secretsOf } from '../../../../src/network/p2p/secrets/secrets.ts'
+import { VirtualClock } from '../../../twins/clock.ts'
 import { newPeerId } from '../../../twins/dht.ts'
 import { until } from '../../../twins/until.ts'
 import { addressOf, privateNetwork, secret, testHost } from '../hosts.ts'
@@ -81,3 +82,28 @@ for (const excludes of [false, true]) {
     assert.equal(await newcomer.network.connect(addressOf(hub)), hub.network.self)
   })
 }
+
+test('a hub that has the losing key of two concurrent rotations gets the winning key', async () => {
+  const hubSecrets = secretsOf({ kind: 'hub', bytes: deriveKeys(secret).networkKey })
+  await using host = await testHost()
+  await using hub = await testHost({ network: { kind: 'private', secrets: hubSecrets } })
+  const stop = await serveHubRenewal(depsOf(hub, [host]))
+  await host.network.connect(addressOf(hub))
+  await until('the hub lists its protocols', () => host.network.connected()[0]!.protocols.length > 0)
+  // This clock stands still, so no deadline expires on a busy machine.
+  using renewal = new HubRenewal({ ...depsOf(host, []), clock: new VirtualClock() })
+  for (const fill of [8, 9]) {
+    const rotation: Rotation = {
+      by: host.network.self,
+      generation: 1,
+      secret: new Uint8Array(32).fill(fill),
+      members: [host.network.self],
+      excluded: [],
+      startedMs: Math.round(systemClock.nowMs()),
+    }
+    host.changeSecrets(rotated(host.secrets()!, rotation, signRotation(host.signer, rotation), systemClock.nowMs()))
+    await renewal.step(new AbortController().signal)
+    assert.deepEqual(hub.secrets()!.current.bytes, key(fill))
+  }
+  await stop()
+})
