@@ -105,6 +105,11 @@ export class Gossip implements Disposable {
       const version = stored ? contextOf(stored.set) : ''
       // Keys and versions get space first. Whole records fill the remainder below.
       const sizeBytes = 3 * key.length + version.length + 16
+      if (sizeBytes > recordLimits.newsBytes) {
+        // This version fits into no message and would block all older keys. Anti-entropy still replicates its record.
+        this.#waiting.delete(key)
+        continue
+      }
       if (left < sizeBytes || message.length >= recordLimits.perMessage) break
       this.#waiting.delete(key)
       // The record may have been handed off since it was queued.
