@@ -52,7 +52,7 @@ export class HintDelivery extends WakeableWorker {
       if (this.#isAway(owner)) continue
       this.#delivering = owner
       try {
-        hasMore ||= await this.#deliver(owner, signal)
+        if (await this.#deliver(owner, signal)) hasMore = true
       } catch (error) {
         this.#deps.log.debug(`hints for ${owner} were not delivered: ${sentenceOf(error)}`)
       }
