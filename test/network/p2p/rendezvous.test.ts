@@ -117,6 +117,7 @@ test('doctor names what keeps the rendezvous from working, and is silent while n
   )
   assert.match(said({ state: 'off' }), /^false .*attic.*'potluck config rendezvous dht.example:49737'/)
   assert.match(said({ state: 'blocked' }), /^false .*blocks UDP/)
+  assert.match(said({ state: 'blocked' }), /the TCP port that it listens on \(4101 by default\)/)
   assert.match(said({ state: 'unavailable', why: 'no build' }), /^false no build/)
   assert.match(said({ ...ready, lacksNodes: true }), /^false fewer than 3/)
   const carriedAway = { ...away, addresses: ['/ip4/192.168.1.9/tcp/4101', 'junk'] }

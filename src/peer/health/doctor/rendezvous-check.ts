@@ -33,7 +33,7 @@ export interface RendezvousFacts {
 }
 
 const check = 'rendezvous'
-const openPort = `forward TCP port 4101 to one member and run '${commands.configAnnounce()}' there, or add a hub`
+const openPort = `forward to one member the TCP port that it listens on (4101 by default) and run '${commands.configAnnounce()}' there, or add a hub`
 
 export function rendezvousCheck(facts: RendezvousFacts): CheckResult | undefined {
   const { status, setting, unconnected } = facts
