@@ -20,6 +20,7 @@ const fields = {
   created: text('ISO 8601, by the clock of the machine that created the kit'),
   confirmedBy: list(text<PeerId>()),
   folders: list(text(), 'the folders that the kit gets new keys for, among those that this machine reads'),
+  unstored: optional(flag('the kit was made with `preview`, and nobody has confirmed storing it')),
 }
 const kit = object(fields)
 export type KitInfo = TypeOf<typeof kit>
@@ -80,6 +81,7 @@ export const kitOperations = {
     path: 'kit/create',
     summary: 'Make a recovery kit for all private folders that this machine reads, now and later',
     allows: 'manage',
+    options: { preview: optional(flag('do not count the kit as printed until it is confirmed')) },
     result: created,
   }),
   list: operation({
@@ -101,7 +103,7 @@ export const kitOperations = {
   confirm: operation({
     path: 'kit/confirm',
     summary:
-      'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read',
+      'Confirm a recovery kit made by a machine that has lost access; the kit gets the keys of all private folders that this machine can read. Also records a kit made with `preview` as stored',
     allows: 'manage',
     positional: byId,
     result: changed,

@@ -18,8 +18,9 @@ import { catchUp } from '../node/catch-up.ts'
 import { awaited, awaitedHere, isUnconfirmed } from '../node/kits.ts'
 import type { Online } from '../node/online.ts'
 import type { AccessDeps } from '../operations/folders/access.ts'
+import { requireFlag } from '../operations/folders/arguments.ts'
 import { chooseAddresses, worksFromAfar } from './addresses.ts'
-import { addressesOf, noteKit } from './papers.ts'
+import { addressesOf, isKitUnstored, noteKit, noteKitStored } from './papers.ts'
 import { checkKit, type KitsDeps, restoreKit } from './restore.ts'
 
 /** The most unrevoked kits. Every new folder key is encrypted once for each of them, which enlarges the ledger. */
@@ -28,7 +29,7 @@ const kitsMax = 32
 export function peerKits(deps: KitsDeps): Peer['kits'] {
   const { operations } = deps
   return {
-    create: (options = {}) => operations.run(options, (signal) => create(deps, signal)),
+    create: ({ preview, ...options } = {}) => operations.run(options, (signal) => create(deps, preview, signal)),
     list: (options = {}) =>
       operations.stream(options, async function* (signal) {
         const online = await upToDate(deps, signal)
@@ -51,7 +52,8 @@ async function upToDate({ needOnline, needFolders, clock }: AccessDeps, signal: 
   return needOnline()
 }
 
-async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated> {
+async function create(deps: AccessDeps, preview: boolean | undefined, signal: AbortSignal): Promise<KitCreated> {
+  requireFlag('preview', preview)
   const online = await upToDate(deps, signal)
   const { ledger } = online.components
   await requireUpgraded(online, { signal })
@@ -63,6 +65,8 @@ async function create(deps: AccessDeps, signal: AbortSignal): Promise<KitCreated
   const secret = deps.random.bytes(secretBytes)
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
+  // The kit exists now, so its key must be shown even if the record cannot be written.
+  if (preview) await noteKitStored(online, kitIdOf(statement.id), false).catch(() => {})
   const unreached = await distributeKeys(deps, signal)
   const holders = holdersOf(online)
   const addresses = holders.map(({ address }) => packAddress(address))
@@ -111,8 +115,10 @@ async function change(
     throw new NodeError('KIT_UNKNOWN', `there is no kit with this ID; '${commands.kitLs()}' shows all`)
   const changed = kind === 'revoke' ? !kit.isRevoked : needsConfirming(online, kit)
   if (changed) await ledger.record(() => ({ kind, kit: statement }), { isPushed: false })
+  const isNewlyStored = kind === 'confirm' && (await isKitUnstored(online, id, { signal })) === true
+  if (isNewlyStored) await noteKitStored(online, id, true)
   const unreached = await distributeKeys(deps, signal)
-  return { ...(await infoOf(online, statement, signal)), changed, unreached }
+  return { ...(await infoOf(online, statement, signal)), changed: changed || isNewlyStored, unreached }
 }
 
 /** Throws ROLE_REFUSED if the kit is revoked, or this machine reads none of the folders whose keys the kit lacks. */
@@ -157,10 +163,12 @@ async function infoOf(online: Online, statement: string, signal: AbortSignal): P
     if (found === 'unreached' || found?.isEnded === false) names.push(name)
   }
   const machine = machines.names.get(maker)
+  const unstored = !kit.isRevoked && (await isKitUnstored(online, kitIdOf(statement), { signal }))
   return {
     id: kitIdOf(statement),
     state: kit.isRevoked ? 'revoked' : isUnconfirmed(components, kit) ? 'unconfirmed' : 'active',
     ...{ maker, ...(machine !== undefined && { machine }), created: timeOf(kit.atMs), confirmedBy },
     folders: names.sort(),
+    ...(unstored && { unstored }),
   }
 }

@@ -1,6 +1,6 @@
 // Tracks what users may have printed: whether a recovery key was ever shown, and the addresses in each kit. Both are
 // records without any secret. Release 0.3.0 wrote no such records, so keys and kits without a record are assumed to be
-// usable.
+// usable. A kit made with `preview` also has a record of whether its user has stored it.
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -30,6 +30,7 @@ const addressLists = message(
 )
 const shownKey = (folder: string, peer: PeerId): string => `key-shown/${folder}/${peer}`
 const addressesKey = (kit: string): string => `kit-addresses/${kit}`
+const storedKey = (kit: string): string => `kit-stored/${kit}`
 
 /**
  * Records whether a folder's recovery key was shown. Never throws, because the key must be shown even if the record
@@ -41,6 +42,29 @@ export async function noteKey({ components }: Peer, folder: string, isShown: boo
 
 export async function noteKit({ components }: Peer, kit: string, holders: KitCreated['holders']): Promise<void> {
   await components.records.put(addressesKey(kit), addressLists.encode(holders)).catch(() => {})
+}
+
+export async function noteKitStored({ components }: Peer, kit: string, isStored: boolean): Promise<void> {
+  await components.records.put(storedKey(kit), shownFlags.encode(isStored))
+}
+
+/** True if a kit was made with `preview` and has not been confirmed. Undefined if its record cannot be read. */
+export async function isKitUnstored(online: Peer, kit: string, options: Abortable): Promise<boolean | undefined> {
+  const flags = await readValues(online, storedKey(kit), shownFlags, options)
+  return flags && flags.length > 0 && !flags.includes(true)
+}
+
+/** The concurrent values of a record. Undefined if it cannot be read. */
+async function readValues<T>(
+  { components: { ledger, members, records } }: Peer,
+  key: string,
+  format: Message<T>,
+  { signal }: Abortable,
+): Promise<T[] | undefined> {
+  // A storage machine has no such records.
+  if (ledger.roleOf(members.self) === 'storage') return []
+  const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
+  return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : []))
 }
 
 /** The addresses at which a member is known to listen now, without its ID. */
@@ -56,14 +80,12 @@ export async function recoverabilityOf(
   folder: string,
   { targets, signal }: Abortable & { targets: ReadonlySet<PeerId> },
 ): Promise<Pick<RiskFinding, 'severity' | 'kits' | 'paper'>> {
-  const { ledger, members, records } = online.components
+  const { ledger, members } = online.components
   let isUnread = false
   const read = async <T>(key: string, format: Message<T>): Promise<T[]> => {
-    // A storage machine has no such records.
-    if (ledger.roleOf(members.self) === 'storage') return []
-    const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
-    isUnread ||= !found
-    return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : [])) ?? []
+    const values = await readValues(online, key, format, { signal })
+    isUnread ||= !values
+    return values ?? []
   }
   const owners = [...new Set(ledger.state.folders.get(folder)?.recovery.values())]
   const readers = owners.filter((peer) => levelIn(ledger.state, folder, peer) !== 'none')
@@ -74,9 +96,11 @@ export async function recoverabilityOf(
     !targets.has(peer) &&
     (members.member(peer)?.state ?? 'left') !== 'left' &&
     (!connected.has(peer) || addressesOf(online, peer).includes(address))
-  const all = await Promise.all(
-    kitsOpening(ledger.state, folder).map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })),
-  )
+  const opening = kitsOpening(ledger.state, folder)
+  const unstored = await Promise.all(opening.map((id) => isKitUnstored(online, id, { signal })))
+  isUnread ||= unstored.includes(undefined)
+  const stored = opening.filter((_, at) => unstored[at] === false)
+  const all = await Promise.all(stored.map(async (id) => ({ id, lists: await read(addressesKey(id), addressLists) })))
   const reaching = all.filter(({ lists }) => lists.flat().some(leadsToSurvivor))
   const kits = [...reaching, ...all.filter(({ lists }) => lists.length === 0)].map(({ id }) => id)
   const usable = { severity: 'access', ...(kits.length > 0 && { kits }) } as const

@@ -40,7 +40,7 @@ export function Kits() {
     <header class="title">
       <h1>Recovery kits</h1>
       <div class="buttons">
-        <${Act} class="main" run=${async () => setMade(await ask('kit/create'))}>Create a kit<//>
+        <${Act} class="main" run=${async () => setMade(await ask('kit/create', { preview: true }))}>Create a kit<//>
         <button onClick=${() => show('check')}>Check a kit</button>
         <button onClick=${() => show('restore')}>Restore from a kit</button>
       </div>
@@ -56,9 +56,10 @@ export function Kits() {
 }
 
 /** @param {{ kit: KitInfo, onChanged: () => void }} props */
-function Row({ kit: { id, state, machine, maker, created, folders }, onChanged }) {
+function Row({ kit: { id, state, machine, maker, created, folders, unstored }, onChanged }) {
   const [verb, choose] = useState(/** @type {keyof typeof changes | undefined} */ (undefined))
   const names = useNames()
+  const [tone, label] = unstored && state === 'active' ? ['care', 'Not marked as stored'] : states[state]
   const change = async () => {
     const { unreached } = await ask(`kit/${verb}`, { id })
     if (unreached.length > 0) say(`This applies on ${names(unreached)} only after the next connection`)
@@ -69,8 +70,8 @@ function Row({ kit: { id, state, machine, maker, created, folders }, onChanged }
     <li>
       <div>
         <span class="name">${id}<small>Made on ${machine ?? maker}, ${created.slice(0, 10)}${folders.length > 0 && `; opens ${folders.join(', ')}`}</small></span>
-        <span class=${`state ${states[state][0]}`}>${states[state][1]}</span>
-        ${state === 'unconfirmed' && html`<button onClick=${() => choose('confirm')}>Confirm</button>`}
+        <span class=${`state ${tone}`}>${label}</span>
+        ${(state === 'unconfirmed' || unstored) && html`<button onClick=${() => choose('confirm')}>Confirm</button>`}
         ${state !== 'revoked' && html`<button onClick=${() => choose('revoke')}>Revoke</button>`}
       </div>
       ${
@@ -86,6 +87,11 @@ function Row({ kit: { id, state, machine, maker, created, folders }, onChanged }
 /** @param {{ kit: KitCreated, onDone: () => void }} props */
 function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, unreached }, onDone }) {
   const [isStored, setStored] = useState(false)
+  const confirmStored = async () => {
+    // The peer then counts the kit as printed, and stops warning that the folders cannot be recovered.
+    await ask('kit/confirm', { id })
+    onDone()
+  }
   const names = useNames()
   return html`
     <header class="title"><h1>Print this kit now</h1></header>
@@ -109,6 +115,6 @@ function NewKit({ kit: { id, key, machine, maker, created, folders, localOnly, u
         </p>
       </section>
       <${Option} label="I have printed or stored this kit" checked=${isStored} onChange=${setStored} />
-      <div class="buttons"><button disabled=${!isStored} onClick=${onDone}>Done</button></div>
+      <div class="buttons"><${Act} disabled=${!isStored} run=${confirmStored}>Done<//></div>
     </div>`
 }

@@ -66,3 +66,36 @@ test('a recovery key counts as printed only once the user confirms storing it', 
   await stored.waitFor({ state: 'detached' })
   assert.equal(await severity(), 'access')
 })
+
+test('a recovery kit counts as printed only once the user confirms storing it', { skip: noBrowser }, async () => {
+  await using viewer = await Viewer.open()
+  await using friend = await viewer.neighbour('friend', { role: 'storage' })
+  await friend.config('zone', 'cabin')
+  await viewer.peer.folders.create('docs', { private: true })
+  await viewer.peer.folders.put('docs', 'a.txt', ReadableStream.from([Buffer.alloc(5000)]))
+  const recoverability = async () => {
+    const { findings } = await viewer.peer.overview.risk('home')
+    const { severity, paper, kits = [] } = findings.find(({ kind }) => kind === 'soleReader')
+    return [severity, paper, kits.length]
+  }
+  const { page } = await viewer.look()
+  const press = (name) => page.getByRole('button', { name, exact: true }).click()
+  const stored = page.getByLabel('I have printed or stored this kit')
+  await page.evaluate(() => location.assign('#/home/kits'))
+  await press('Create a kit')
+  await stored.waitFor()
+  assert.deepEqual(await recoverability(), ['loss', 'unprinted', 0])
+
+  await page.reload()
+  await page.getByText('Not marked as stored').waitFor()
+  await press('Create a kit')
+  await stored.check()
+  await press('Done')
+  await stored.waitFor({ state: 'detached' })
+  assert.deepEqual(await recoverability(), ['access', undefined, 1])
+
+  await press('Confirm')
+  await press('Confirm it')
+  await page.getByText('Not marked as stored').waitFor({ state: 'detached' })
+  assert.deepEqual(await recoverability(), ['access', undefined, 2])
+})
