@@ -133,7 +133,8 @@ class Editing {
     for (const { edit, name, tag } of here) {
       // Earlier edits of this batch may have changed which names are taken.
       if (hasConflict(rows.get(name)!)) await takeCopyNames([name])
-      if (!edit.now && tag?.row === name && !this.#author.isMover) this.#beforeDeletion(rows, name, tag, deleted)
+      if (!edit.now && tag?.row === name && !edit.isDistinct && !this.#author.isMover)
+        this.#beforeDeletion(rows, name, tag, deleted)
       const result = edit.isSuspect ? this.#addSuspect(rows, name, edit.now!) : this.#edit(rows, name, tag, edit)
       if (result !== undefined) this.tags.set(edit.index, result)
     }
@@ -170,14 +171,18 @@ class Editing {
     const isAdded = same.length > 0 && gone.size === 0
     if (isDistinct ? isAdded && tag : isAdded || (isThere && !isLate)) return tagOf({ entries: same, row: name })
     const base = both[0]!.live.length === 0 && both[0]!.past.find((one) => tag?.dots.has(keyOfDot(one.dot)))
-    if (base && base.item.type !== 'folder') this.#noteStranded(path, both[0]!, base)
     for (const { dot } of repeatsOf(both[0]!, ({ dot }) => tag?.dots.has(keyOfDot(dot)) === true))
       gone.add(keyOfDot(dot))
+    // An unrelated file does not continue the one whose path it takes, so that one ends by a deletion of its own.
+    if (isDistinct && gone.size > 0 && now.type !== 'folder' && !this.#author.isMover)
+      this.#end(rows, [from, name], gone, this.#next())
     const dot = this.#next()
-    if (tag && from === name && now.type !== 'folder') this.#giveNames(rows, name, gone)
+    // The conflict copies of a file that has moved away follow it, so they need no rows here.
+    if (tag && from === name && now.type !== 'folder' && !isDistinct) this.#giveNames(rows, name, gone)
     this.#end(rows, [from, name], gone, dot)
     const entry = { dot, item: now, atMs: copyOfMs ?? this.#author.nowMs, isCopy: copyOfMs !== undefined }
     rows.set(name, addEntry(rows.get(name)!, entry))
+    if (base && base.item.type !== 'folder' && !isDistinct) this.#noteStranded(path, both[0]!, base, [entry])
     if (origin) for (const one of [origin, ...alsoFrom]) this.#renames.push({ from: one, entry })
     return tagOf({ entries: rows.get(name)!.live.filter(({ item }) => isSameContent(item, now)), row: name })
   }
@@ -198,9 +203,10 @@ class Editing {
     this.#end(rows, [name], new Set([keyOfDot(dot)]), dot)
   }
 
-  #noteStranded(path: string, row: Row, base: Entry): void {
+  #noteStranded(path: string, row: Row, base: Entry, entries?: Entry[]): void {
     const departure = departureOf(row, lastOf(row, base))
-    if (departure) this.stranded.push({ path, ...departure, base: base.item.type === 'folder' ? undefined : base })
+    if (departure)
+      this.stranded.push({ path, ...departure, base: base.item.type === 'folder' ? undefined : base, entries })
   }
 
   /** Moves the conflicting contents of a row to rows of their own, under the names by which they are shown. */

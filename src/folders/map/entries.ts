@@ -152,6 +152,10 @@ export function isSameDot(a: Dot, b: Dot): boolean {
   return a.count === b.count && a.writer === b.writer
 }
 
+export function isAmong(entries: readonly Entry[], { dot }: Entry): boolean {
+  return entries.some((one) => isSameDot(one.dot, dot))
+}
+
 /** Files with the same bytes are the same content, whatever their times and permissions. */
 export function isSameContent(a: Item, b: Item): boolean {
   if (a.type === 'folder' || b.type === 'folder') return a.type === b.type

@@ -28,8 +28,12 @@ export interface Stranded {
   /** The version that was edited. Undefined for a directory, all of whose contents are stranded. */
   base: Entry | undefined
   /** The entries at the path that belong to the file. Default: all. */
-  entries?: readonly Entry[]
+  entries?: readonly Entry[] | undefined
+  /** Set if the editor renamed `base` as it wrote the entries, as when a save keeps a backup. */
+  backup?: Pick<Departure, 'by' | 'atMs'> | undefined
 }
+
+export type Departure = Pick<Stranded, 'path' | 'by' | 'atMs'>
 
 export interface Located<T> {
   path: string
@@ -53,6 +57,12 @@ const asBackup = /(~|\.(tmp|temp|bak|old|orig|backup)|___jb_old___|\/~[^/]*)$/i
 export const isIntoTrash = (from: string, to: string): boolean => inTrash.test(to) && !inTrash.test(from)
 
 export const isToBackup = (from: string, to: string): boolean => asBackup.test(`/${to}`) && !asBackup.test(`/${from}`)
+
+/** True for a move into the trash, to a backup name, or into a directory with a backup name. */
+export function isDiscarded(from: string, to: string): boolean {
+  const kept = new Set(from.split('/'))
+  return isIntoTrash(from, to) || to.split('/').some((name) => !kept.has(name) && isToBackup('', name))
+}
 
 /** Links the versions that have ended at the old paths to their new entries. */
 export async function linkRenames(
@@ -83,7 +93,8 @@ export async function linkRenames(
     const isNew = first.by.writer === dot.writer && first.by.count > earlier
     if (!isNew && successorOf(row, first)) {
       const isOthers = row.live.length > 0 && row.live.every((one) => !isOwn(one.dot))
-      if (isOthers && !isFolder) stranded.push({ path, by: dot, atMs: nowMs, base: first })
+      if (isOthers && !isFolder)
+        stranded.push({ path, by: dot, atMs: nowMs, base: first, entries: row.live, backup: departureOf(row, first) })
       return row
     }
     // Other machines may already have recorded this version as deleted. A join keeps the later of two end times, so
@@ -154,7 +165,7 @@ function isConflictCopyOf(from: string, to: string, { isCopy }: Entry): boolean 
 }
 
 /** Where departed files and directories are now, after any number of renames and edits. Deleted ones are left out. */
-export async function destinationsOf<T extends Pick<Stranded, 'path' | 'by' | 'atMs'>>(
+export async function destinationsOf<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,
   departures: readonly T[],

@@ -2,15 +2,21 @@
 // contents of both, so only entries that were provably added to the moved directory follow it: those written by a
 // machine that still had the moved directory at the old path.
 import type { Edit, TaggedPath } from '../types.ts'
-import { hasSeen, isSameContent, keyOfDot, type Side } from './entries.ts'
-import { withAncestors } from './moved-directories.ts'
+import { hasSeen, isAmong, isSameContent, keyOfDot, type Side } from './entries.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded } from './renames.ts'
+import { type Departure, departureOf, destinationsOf, isDiscarded, lastOf } from './renames.ts'
 import { parseTag } from './tags.ts'
 import type { Directory, Entry, Row, State } from './types.ts'
 
-type Departure = Pick<Stranded, 'path' | 'by' | 'atMs'>
+/** Entries that have to follow a replaced directory. */
+export interface Move {
+  path: string
+  to: string
+  entries: readonly Entry[]
+  /** The entries at `to` that still have the content from before the edit. The moved entries replace them. */
+  outdated?: readonly Entry[]
+}
 
 export interface Replaced extends Departure {
   /** The entries that were added to the directory without knowledge of its move, by their full paths. */
@@ -39,7 +45,7 @@ async function departuresOf(
  * The new paths of replaced directories. A directory that was moved to the trash or to a backup name is left out, since
  * additions then belong in its replacement.
  */
-export async function newPathsOf<T extends Departure>(
+async function newPathsOf<T extends Departure>(
   nodes: Nodes,
   top: Directory | undefined,
   departures: readonly T[],
@@ -47,12 +53,17 @@ export async function newPathsOf<T extends Departure>(
   return [...(await destinationsOf(nodes, top, departures))]
     .filter(([, { found }]) => found.item.type === 'folder')
     .map(([departure, { path }]): [T, string] => [departure, path])
-    .filter(([{ path }, to]) => to !== path && !isIntoTrash(path, to) && !isWithinBackup(path, to))
+    .filter(([{ path }, to]) => to !== path && !isDiscarded(path, to))
 }
 
-function isWithinBackup(from: string, to: string): boolean {
-  const kept = new Set(from.split('/'))
-  return to.split('/').some((name) => !kept.has(name) && isToBackup('', name))
+export async function movesOfAdded(
+  nodes: Nodes,
+  top: Directory | undefined,
+  replaced: readonly Replaced[],
+): Promise<Move[]> {
+  return (await newPathsOf(nodes, top, replaced)).flatMap(([{ path: directory, added }, target]) =>
+    Array.from(added, ([path, entries]) => ({ path, to: target + path.slice(directory.length), entries })),
+  )
 }
 
 /** Maps the old path to the new path for each of a disk's `directories` that has been moved and replaced. */
@@ -66,12 +77,17 @@ export async function locateReplaced(
 }
 
 /**
- * Finds the entries that the state `editor` added to a directory which the state `renamer` has moved and replaced.
- * Finds nothing if `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
+ * The move of a directory that the state `renamer` has replaced and the state `editor` still has at `path`. Undefined if
+ * `editor` has seen the move, so that entries cannot move back and forth between swapped directories.
  */
-export async function replacedIn(nodes: Nodes, path: string, renamer: Side, editor: Side): Promise<Replaced[]> {
+export function unseenMove(path: string, renamer: Side, editor: Side): Departure | undefined {
+  if (!editor.row.below?.items || renamer.row.past.length === 0) return undefined
   const departure = departureFrom(path, renamer.row, new Set(editor.row.live.map(({ dot }) => keyOfDot(dot))))
-  if (!departure || hasSeen(editor.vector, departure.by)) return []
+  return departure && !hasSeen(editor.vector, departure.by) ? departure : undefined
+}
+
+/** Finds the entries that the state `editor` added to a directory, given its `unseenMove`. */
+export async function replacedIn(nodes: Nodes, departure: Departure, renamer: Side, editor: Side): Promise<Replaced[]> {
   const added: Replaced['added'] = new Map()
   const search = async (above: string, known: Directory | undefined, edited: Directory | undefined): Promise<void> => {
     for await (const some of edited?.items ? nodes.differences(known?.names, edited.names) : [])
@@ -81,7 +97,7 @@ export async function replacedIn(nodes: Nodes, path: string, renamer: Side, edit
         await search(`${above}/${name}`, other?.below, row.below)
       }
   }
-  await search(path, renamer.row.below, editor.row.below)
+  await search(departure.path, renamer.row.below, editor.row.below)
   return added.size > 0 ? [{ ...departure, added }] : []
 }
 
@@ -122,37 +138,82 @@ export async function replacedBefore(
 }
 
 /**
- * Finds the entries that had reached the state `before`, but not the disk, in directories which `edits` move and
+ * The moves of entries that had reached the state `before`, but not the disk, in directories which `edits` move and
  * replace. They belong to the moved directory, since it was the only one at its path in that state.
  */
-export async function replacedByEdits(
+export async function movesOfUnwritten(
   nodes: Nodes,
   { before, after }: { before: State; after: State },
   edits: readonly Edit[],
   isUnwritten: (path: string) => boolean,
-): Promise<Replaced[]> {
-  const directories = edits.flatMap(({ path, before: tag, isDistinct }) => (isDistinct && tag ? [{ path, tag }] : []))
+): Promise<Move[]> {
+  const directories = edits.flatMap(({ path, before: tag, now, isDistinct }) =>
+    isDistinct && tag && now?.type === 'folder' ? [{ path, tag }] : [],
+  )
   if (directories.length === 0) return []
-  const edited = withAncestors(edits.map(({ path }) => path))
+  const edited = new Map(edits.map((edit) => [edit.path, edit]))
   const rows = await rowsAt(nodes, before.top, new Set(directories.map(({ path }) => path)))
   const wasCurrent = ({ path, tag }: TaggedPath): boolean => {
     const live = rows.get(path)?.live ?? []
     return live.length > 0 && live.every(({ dot }) => parseTag(tag).dots.has(keyOfDot(dot)))
   }
   const replaced: Replaced[] = []
+  const changed = new Map<string, Row>()
   for (const departure of await departuresOf(nodes, after.top, directories.filter(wasCurrent))) {
     const added: Replaced['added'] = new Map()
     const search = async (above: string, directory: Directory | undefined): Promise<void> => {
       for await (const some of nodes.groups(directory?.items ? directory.names : undefined))
-        for (const [name, { live, below }] of some) {
+        for (const [name, row] of some) {
           const path = `${above}/${name}`
-          if (edited.has(path) || !isUnwritten(path)) continue
-          if (live.length > 0) added.set(path, live)
-          await search(path, below)
+          const edit = edited.get(path)
+          const live = row.live.filter((entry) => !edit || isUnknownTo(edit, entry))
+          if (edit?.before === undefined && isUnwritten(path)) {
+            if (live.length > 0) added.set(path, live)
+            await search(path, row.below)
+          } else if (edit?.isDistinct && live.length > 0 && live.every(({ item }) => item.type !== 'folder')) {
+            changed.set(path, { ...row, live })
+            // If the file has no rename to follow, its edit follows the directory.
+            added.set(path, live)
+          }
         }
     }
     await search(departure.path, rows.get(departure.path)!.below)
     if (added.size > 0) replaced.push({ ...departure, added })
   }
-  return replaced
+  const moves = [
+    ...(await movesOfChanged(nodes, { before, after }, edits, changed)),
+    ...(await movesOfAdded(nodes, after.top, replaced)),
+  ]
+  // The edits may have ended further entries, such as conflict copies.
+  const left = await rowsAt(nodes, after.top, new Set(moves.map(({ path }) => path)))
+  return moves.map((move) => ({
+    ...move,
+    entries: move.entries.filter((one) => isAmong(left.get(move.path)?.live ?? [], one)),
+  }))
+}
+
+/** False for the entry that an edit replaces, and for an equal one that stands for its result. */
+function isUnknownTo({ before, now }: Edit, { dot, item }: Entry): boolean {
+  return !(before && parseTag(before).dots.has(keyOfDot(dot))) && !(now && isSameContent(now, item))
+}
+
+/** The moves of other machines' edits, the live entries of `changed`, to the paths to which `edits` rename those files. */
+async function movesOfChanged(
+  nodes: Nodes,
+  { before, after }: { before: State; after: State },
+  edits: readonly Edit[],
+  changed: ReadonlyMap<string, Row>,
+): Promise<Move[]> {
+  const renames = edits.flatMap(({ path: to, from, now }) =>
+    from && changed.has(from.path) && now?.type !== 'folder' && !isDiscarded(from.path, to) ? [{ ...from, to }] : [],
+  )
+  const rows = await rowsAt(nodes, after.top, new Set(renames.map(({ to }) => to)))
+  return renames.map(({ path, tag, to }) => {
+    const [{ live, past }, { dots }] = [changed.get(path)!, parseTag(tag)]
+    const base = past.find(({ dot }) => dots.has(keyOfDot(dot)))
+    const outdated = (rows.get(to)?.live ?? []).filter(
+      ({ dot, item }) => base && !hasSeen(before.vector, dot) && isSameContent(item, base.item),
+    )
+    return { path, to, entries: live, outdated }
+  })
 }

@@ -1,16 +1,36 @@
 // Moves stranded entries to their new name. An entry is stranded if a machine wrote it under the old name without
 // knowing of a rename. The moves are ordinary edits, so every version of potluck merges them, and two machines that
 // make the same move add the same content.
+import { posix } from 'node:path'
 import { folderLimits } from '../limits.ts'
 import type { Edit, EditOptions } from '../types.ts'
 import type { DirectoriesDeps } from './directories.ts'
 import { type Author, editState, repeatsOf } from './edits.ts'
-import { hasSeen, isSameContent, isSameDot } from './entries.ts'
+import { hasSeen, isAmong, isSameContent, isSameDot, keyOfDot } from './entries.ts'
 import { includes, joinStates } from './join.ts'
 import type { Nodes } from './nodes.ts'
 import { rowsAt } from './paths.ts'
-import { departureOf, destinationsOf, isIntoTrash, isToBackup, lastOf, type Stranded, successorOf } from './renames.ts'
-import { newPathsOf, type Replaced, replacedBefore, replacedByEdits, replacedIn } from './replaced-directories.ts'
+import {
+  type Departure,
+  departureOf,
+  destinationsOf,
+  isDiscarded,
+  isIntoTrash,
+  isToBackup,
+  lastOf,
+  type Stranded,
+  successorOf,
+} from './renames.ts'
+import {
+  type Move,
+  movesOfAdded,
+  movesOfUnwritten,
+  type Replaced,
+  replacedBefore,
+  replacedIn,
+  unseenMove,
+} from './replaced-directories.ts'
+import { editedBefore, editedIn, movesOfEdits, type StrandedEdit } from './replaced-files.ts'
 import { isShown } from './shown.ts'
 import { tagOf } from './tags.ts'
 import type { Directory, Entry, Row, State, Vector } from './types.ts'
@@ -27,8 +47,13 @@ interface Side {
 export async function joinAndFollow(deps: DirectoriesDeps, [one, other]: [State, State], mover: Mover): Promise<State> {
   const joined = await joinStates(deps, one, other)
   if (!mover || includes(one, other)) return joined
-  const { stranded, outdated, replaced } = await strandedBetween(deps.nodes, one, other, joined)
-  const moved = await followRenames(deps, await moveAdded(deps, joined, replaced, mover), stranded, mover)
+  const { nodes } = deps
+  const { stranded, outdated, replaced, edited } = await strandedBetween(nodes, one, other, joined)
+  const moves = [
+    ...(await movesOfEdits(nodes, joined.top, edited)),
+    ...(await movesOfAdded(nodes, joined.top, replaced)),
+  ]
+  const moved = await followRenames(deps, await moveAtOnce(deps, joined, moves, mover), stranded, mover)
   // Count no write as this disk's own, so that each deletion ends only the entry in its tag. Otherwise it would also
   // end an entry that has just been moved into that entry's place.
   const author = (): Author => ({ ...mover(), isMover: true, disk: { isFromDisk: () => false } })
@@ -45,11 +70,13 @@ export async function editAndFollow(
   const edited = await editState(deps, state, edits, author)
   if (!mover) return edited
   const states = { before: state, after: edited.state }
-  const replaced = [
-    ...(await replacedBefore(deps.nodes, states, edits)),
-    ...(isUnwritten ? await replacedByEdits(deps.nodes, states, edits, isUnwritten) : []),
+  const [{ nodes }, { top }] = [deps, edited.state]
+  const moves = [
+    ...(await movesOfEdits(nodes, top, await editedBefore(nodes, states, edits))),
+    ...(await movesOfAdded(nodes, top, await replacedBefore(nodes, states, edits))),
+    ...(isUnwritten ? await movesOfUnwritten(nodes, states, edits, isUnwritten) : []),
   ]
-  const moved = await moveAdded(deps, edited.state, replaced, mover)
+  const moved = await moveAtOnce(deps, edited.state, moves, mover)
   return { ...edited, state: await followRenames(deps, moved, edited.stranded, mover) }
 }
 
@@ -62,11 +89,16 @@ async function strandedBetween(
   one: State,
   other: State,
   joined: State,
-): Promise<{ stranded: Stranded[]; outdated: Edit[]; replaced: Replaced[] }> {
+): Promise<{ stranded: Stranded[]; outdated: Edit[]; replaced: Replaced[]; edited: StrandedEdit[] }> {
+  const edited: StrandedEdit[] = []
   const replaced: Replaced[] = []
   const stranded: Stranded[] = []
   const outdated: Edit[] = []
-  const compare = async (above: string, [a, b, both]: (Directory | undefined)[]): Promise<void> => {
+  const compare = async (
+    above: string,
+    [a, b, both]: (Directory | undefined)[],
+    parent: { byOne?: Departure | undefined; byOther?: Departure | undefined },
+  ): Promise<void> => {
     // Nothing is stranded in a directory that the join has left empty.
     if (!a || !b || !both?.items) return
     for await (const some of nodes.differencesIn(a.names, b.names))
@@ -77,17 +109,20 @@ async function strandedBetween(
         if (found) stranded.push(found)
         for (const entry of [...outdatedIn(own, its), ...outdatedIn(its, own)])
           outdated.push({ path, before: tagAt(path, entry), now: undefined })
-        if (right.below?.items && left.past.length > 0) replaced.push(...(await replacedIn(nodes, path, own, its)))
-        if (left.below?.items && right.past.length > 0) replaced.push(...(await replacedIn(nodes, path, its, own)))
+        edited.push(...editedIn(path, own, its, parent.byOne), ...editedIn(path, its, own, parent.byOther))
+        const [byOne, byOther] = [unseenMove(path, own, its), unseenMove(path, its, own)]
+        if (byOne) replaced.push(...(await replacedIn(nodes, byOne, own, its)))
+        if (byOther) replaced.push(...(await replacedIn(nodes, byOther, its, own)))
         if (left.below && right.below)
-          await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below])
+          await compare(`${path}/`, [left.below, right.below, (await nodes.row(both.names, name))?.below], {
+            byOne,
+            byOther,
+          })
       }
   }
-  await compare('', [one.top, other.top, joined.top])
-  return { stranded, outdated, replaced }
+  await compare('', [one.top, other.top, joined.top], {})
+  return { stranded, outdated, replaced, edited }
 }
-
-const isAmong = (entries: readonly Entry[], { dot }: Entry): boolean => entries.some((one) => isSameDot(one.dot, dot))
 
 /**
  * The renamer's entries that only duplicate a version which the editor has changed meanwhile. If they stayed, they
@@ -127,7 +162,13 @@ function strandedIn(path: string, renamer: Side, editor: Side): Stranded | undef
     // If the editor knew of the rename, its live entries are a different file that reuses the old name.
     const unaware = hasSeen(editor.vector, departure.by) ? [] : editor.row.live
     const others = unaware.filter((entry) => !isAmong(renamer.row.live, entry))
-    return { path, ...departure, base, entries: [lastOf(editor.row, successor), ...others] }
+    return {
+      path,
+      ...departure,
+      base,
+      entries: [lastOf(editor.row, successor), ...others],
+      backup: departureOf(editor.row, edited),
+    }
   }
   return undefined
 }
@@ -156,7 +197,12 @@ async function moveAll(
   if (stranded.length === 0) return state
   const { nodes } = deps
   const rows = await rowsAt(nodes, state.top, new Set(stranded.map(({ path }) => path)))
-  const left = stranded.filter(({ path, base }) => isShown(rows.get(path)) && (base || !rows.get(path)!.live.length))
+  const isLeft = ({ path, base, entries }: Stranded): boolean => {
+    const row = rows.get(path)
+    if (!row || !isShown(row)) return false
+    return base ? row.live.some((one) => isAmong(entries ?? row.live, one)) : row.live.length === 0
+  }
+  const left = await withoutUnrelated(nodes, state.top, stranded.filter(isLeft))
   const sources = new Set(left.map(({ path }) => path))
   const edits: Edit[] = []
   const unignored = unignoredIn(deps, state)
@@ -193,33 +239,48 @@ async function moveAll(
   return edits.length === 0 ? state : (await editState(deps, state, edits, { ...mover(), isMover: true })).state
 }
 
-/** The state with the additions to replaced directories at those directories' new paths. */
-async function moveAdded(
+/**
+ * Drops the entries that only seem to be a save with a backup. If the earlier file went to another directory under its
+ * own name, as in a swap, the entries that took its path are an unrelated file.
+ */
+async function withoutUnrelated(
+  nodes: Nodes,
+  top: Directory | undefined,
+  all: readonly Stranded[],
+): Promise<Stranded[]> {
+  const kept = new Set(all)
+  const backups = all.flatMap((stranded) =>
+    stranded.backup ? [{ ...stranded.backup, path: stranded.path, stranded }] : [],
+  )
+  for (const [{ path, stranded }, { path: to }] of await destinationsOf(nodes, top, backups))
+    if (posix.basename(path) === posix.basename(to) && !isDiscarded(path, to)) kept.delete(stranded)
+  return [...kept]
+}
+
+/** Makes moves in one change, so that entries can trade places. Of several moves of one entry, the first counts. */
+async function moveAtOnce(
   deps: DirectoriesDeps,
   state: State,
-  replaced: readonly Replaced[],
+  moves: readonly Move[],
   mover: () => Author,
 ): Promise<State> {
   const [removals, additions]: [Edit[], Edit[]] = [[], []]
   const unignored = unignoredIn(deps, state)
-  for (const [{ path: directory, added }, target] of await newPathsOf(deps.nodes, state.top, replaced))
-    for (const [path, entries] of added) {
-      const to = target + path.slice(directory.length)
-      if (to.split('/').length > folderLimits.levelsMax) continue
-      for (const entry of await unignored(to, entries)) {
-        const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
-        removals.push({ path, before: tag, now: undefined })
-        // Write the entry even if the new path has an equal one, which another machine may be moving away.
-        additions.push({
-          path: to,
-          before: undefined,
-          now: entry.item,
-          copyOfMs,
-          from: { path, tag },
-          isDistinct: true,
-        })
-      }
+  const [moved, filled] = [new Set<string>(), new Set<string>()]
+  for (const { path, to, entries, outdated = [] } of moves) {
+    if (to.split('/').length > folderLimits.levelsMax) continue
+    for (const entry of await unignored(to, entries)) {
+      if (moved.has(keyOfDot(entry.dot))) continue
+      moved.add(keyOfDot(entry.dot))
+      const [tag, copyOfMs] = [tagAt(path, entry), entry.isCopy ? entry.atMs : undefined]
+      // A second edit of the outdated entries would replace the first, instead of conflicting with it.
+      const before = outdated.length > 0 && !filled.has(to) ? tagAt(to, ...outdated) : undefined
+      if (before) filled.add(to)
+      removals.push({ path, before: tag, now: undefined })
+      // Write the entry even if the new path has an equal one, which another machine may be moving away.
+      additions.push({ path: to, before, now: entry.item, copyOfMs, from: { path, tag }, isDistinct: true })
     }
+  }
   if (removals.length === 0) return state
   return (await editState(deps, state, [...removals, ...additions], { ...mover(), isMover: true })).state
 }
@@ -236,8 +297,8 @@ function unignoredIn(
   }
 }
 
-function tagAt(path: string, entry: Entry): string {
-  return tagOf({ entries: [entry], row: path.slice(path.lastIndexOf('/') + 1) })
+function tagAt(path: string, ...entries: Entry[]): string {
+  return tagOf({ entries, row: path.slice(path.lastIndexOf('/') + 1) })
 }
 
 async function* shownBelow(nodes: Nodes, directory: Directory | undefined, above = ''): AsyncGenerator<[string, Row]> {

@@ -26,8 +26,10 @@ class Member {
   shared: StateLookup | undefined
   #loops: WorkerLoop[] | undefined
   readonly #world
+  readonly #policy
 
-  constructor(world, name, options) {
+  constructor(world, name, { policy, ...options }) {
+    this.#policy = policy
     this.#world = world
     this.root = `/${name}`
     this.options = { name, id: name, writer: `${name}~1`, path: this.root, mode: 'both', keepMs: 1, ...options }
@@ -57,7 +59,7 @@ class Member {
       log: silentLog,
       table: this.table,
     }
-    this.state ??= await SharedState.open(deps, options)
+    this.state ??= await SharedState.open(deps, { ...options, policy: this.#policy })
     const keeper = selectionKeeper(deps, this.state, options)
     const ports = {
       state: this.state,
@@ -148,5 +150,13 @@ export async function pair(context, texts, { anna: first = {}, ben: second = {},
     context.after(() => member.stop())
   }
   await sync()
-  return { ...world, anna, ben, rest, sync }
+  /** Starts a further machine with Anna's files. `sync` leaves it out. */
+  const add = async (name, options = {}) => {
+    const member = new Member(world, name, options)
+    await member.start()
+    context.after(() => member.stop())
+    await member.hear(anna).then(rest)
+    return member
+  }
+  return { ...world, anna, ben, add, rest, sync }
 }

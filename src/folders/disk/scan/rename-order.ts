@@ -36,6 +36,9 @@ export async function* inRenameOrder(deps: Deps, paths: AsyncIterable<string> | 
     for await (const [path, now] of statsOf(deps, [...indexed.keys()])) {
       const before = indexed.get(path)!
       replacements.note(before, now)
+      // A file may have left with its directory although its path still exists.
+      if (replacements.isHolding && now && departed.size < 2 * diskLimits.originsKept)
+        for (const key of keysOf(before)) departed.add(key)
       if (now?.kind === before.kind) yield* replacements.pass(path)
       else {
         gone.push(path)

@@ -1,18 +1,30 @@
 // Detects in a scan that one directory has replaced another, and finds the directory to which a new path was added. The
 // map needs both to move additions with their directory (map/replaced-directories.ts).
+import { isDiscarded } from '../../map/renames.ts'
 import type { TaggedPath } from '../../types.ts'
 import { type FileIndex, parentOf } from '../index/file-index.ts'
 import type { Read } from './read-items.ts'
-import type { Origin } from './renames.ts'
+import { isSameObject, type Origin } from './renames.ts'
 
-/** The paths that had a directory and have another one now, because one of the two was moved. */
+/**
+ * The paths that had a directory and have another one now, because one of the two was moved, and the old paths of the
+ * files that have left with such a directory.
+ */
 export function replacedAmong(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Set<string> {
-  const replaced = new Set<string>()
+  const changed = new Set<string>()
   for (const { path, entry, now } of read.values().map(({ inspected }) => inspected))
     if (entry?.item.type === 'folder' && now?.kind === 'folder' && entry.stat.fingerprint !== now.fingerprint)
+      changed.add(path)
+  if (changed.size === 0) return changed
+  const replaced = changed.intersection(new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path])))
+  const targets = new Map(renamed.entries().map(([to, { entry }]) => [entry.path, to]))
+  for (const { path, entry, now } of read.values().map(({ inspected }) => inspected)) {
+    if (!entry || (now ?? entry.stat).kind === 'folder' || !replaced.has(parentOf(path))) continue
+    const to = targets.get(parentOf(path))
+    if (to !== undefined && !isDiscarded(parentOf(path), to) && !(now && isSameObject(entry.stat, now)))
       replaced.add(path)
-  if (replaced.size === 0) return replaced
-  return replaced.intersection(new Set(renamed.entries().flatMap(([to, { entry }]) => [to, entry.path])))
+  }
+  return replaced
 }
 
 /**
