@@ -70,7 +70,7 @@ export interface Edit {
   isLate?: boolean | undefined
   /**
    * `now` is a different file or directory that has taken over the path. It is written even if it equals the item that
-   * it replaces.
+   * it replaces. Also set for the deletion of a file whose directory was moved and replaced.
    */
   isDistinct?: boolean | undefined
   /** Set for a new path: the nearest directory above it that has a version on this disk. */
