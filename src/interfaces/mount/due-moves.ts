@@ -22,6 +22,23 @@ interface DueMovesDeps {
 
 const nothingSaved = JSON.stringify({ tags: [], targets: [] })
 
+type Pairs = [string, string][]
+
+const isPath = (value: unknown): boolean => typeof value === 'string' && !/(^|\/)\.{0,2}(\/|$)|\0/.test(value)
+const isPairs = (value: unknown, isValid: (one: unknown) => boolean): value is Pairs =>
+  Array.isArray(value) && value.every((pair) => Array.isArray(pair) && pair.length === 2 && pair.every(isValid))
+
+/** A damaged file counts as empty. Files that had yet to move then stay where they are, and remain ignored. */
+function parseSaved(text: string): { tags: Pairs; targets: Pairs } {
+  try {
+    const { tags, targets } = JSON.parse(text)
+    if (isPairs(tags, (one) => typeof one === 'string') && isPairs(targets, isPath)) return { tags, targets }
+  } catch {
+    // Not a JSON object.
+  }
+  return { tags: [], targets: [] }
+}
+
 export class DueMoves {
   /** The new path of each local entry that has yet to move, by its present path. */
   readonly targets: Map<string, string>
@@ -35,7 +52,7 @@ export class DueMoves {
     this.#deps = deps
     this.#file = join(directory, 'local-moves')
     this.#saved = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : nothingSaved
-    const { tags, targets } = JSON.parse(this.#saved)
+    const { tags, targets } = parseSaved(this.#saved)
     this.#tags = new Map(tags)
     this.targets = new Map(targets)
   }

@@ -40,6 +40,20 @@ interface RulesDeps {
 
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
 
+/** The valid patterns in a saved `rulesText`, which may be damaged. Omits Syncthing's rules, which follow no moves. */
+function intactRules(saved: string): string {
+  const isValid = (rule: string): boolean => {
+    try {
+      // A pattern is compiled at its first use, and a negation is used only after a match.
+      ignoring(rule.replace(/^!/, ''))('file', false)
+      return true
+    } catch {
+      return false
+    }
+  }
+  return saved.split('\0')[0]!.split('\n').filter(isValid).join('\n')
+}
+
 export class Rules {
   /** Local files that are not ignored: incomplete files, unmerged SQLite logs, and files in a read-only mount. */
   readonly stranded = new Set<string>()
@@ -104,7 +118,9 @@ export class Rules {
         isFolder: staged.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder',
       }))
     }
-    await this.#moved.update(await new MovedRules(before, text).find(this.#moved.all, list))
+    await this.#moved.update(
+      await new MovedRules(this.#isRead ? before : intactRules(before), text).find(this.#moved.all, list),
+    )
     // Ignore failures, so that deletions are shared on a full disk.
     await replaceFile(file, text).catch(() => {})
   }
