@@ -57,6 +57,8 @@ export async function putTagged(
   const edited = await editAndFollow(deps, state, edits, {
     author: by,
     mover: author.isExact ? () => author : undefined,
+    // Edits that arrived since a mount replaced a directory follow it. New files stay, as the mount has shown them.
+    isUnwritten: () => false,
   })
   return { state: edited.state, result: edited.tags, items: puts.map(({ item }) => item) }
 }

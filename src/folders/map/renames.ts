@@ -77,8 +77,9 @@ export async function linkRenames(
     const versions = row.past.filter((version) => dots.has(keyOfDot(version.dot)))
     const isEnded = (one: Entry): boolean => versions.some((version) => isSameDot(version.dot, one.dot))
     const isFolder = item.type === 'folder'
+    const isOfChange = ({ writer, count }: Dot): boolean => writer === dot.writer && count > earlier
     const isReplacement = (one: Entry): boolean =>
-      one.item.type === 'folder' && one.dot.writer === dot.writer && one.dot.count > earlier && versions.length > 0
+      one.item.type === 'folder' && isOfChange(one.dot) && versions.length > 0
     if (isFolder && !row.live.every(isReplacement)) return row
     if (isFolder && row.live.length === 0 && isShown(row))
       stranded.push({ path, by: dot, atMs: nowMs, base: undefined })
@@ -90,9 +91,9 @@ export async function linkRenames(
     }
     const [first] = versions
     if (!first?.by) return row
-    const isNew = first.by.writer === dot.writer && first.by.count > earlier
+    const isNew = isOfChange(first.by)
     if (!isNew && successorOf(row, first)) {
-      const isOthers = row.live.length > 0 && row.live.every((one) => !isOwn(one.dot))
+      const isOthers = row.live.length > 0 && row.live.every((one) => !isOwn(one.dot) && !isOfChange(one.dot))
       if (isOthers && !isFolder)
         stranded.push({ path, by: dot, atMs: nowMs, base: first, entries: row.live, backup: departureOf(row, first) })
       return row

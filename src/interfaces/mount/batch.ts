@@ -1,6 +1,8 @@
 // Turns the changed paths of a mount (see `Place` in inode.ts) into one atomic change of the folder, called a commit
 // here. Only their net effect counts, so an editor's temporary files and renames leave no trace. Pure.
+import { isDiscarded } from '../../folders/map/renames.ts'
 import type { Content, Inode, Place } from './inode.ts'
+import { parentOf } from './paths.ts'
 import type { Attributes, Change, Stored } from './protocol.ts'
 
 /** A copy of a `Place`'s state from the start of a batch. Programs may change the original during the commit. */
@@ -38,18 +40,31 @@ export function committable(batch: readonly BatchEntry[]): BatchEntry[] {
 }
 
 export function changesOf(batch: readonly BatchEntry[]): Change[] {
-  const deleted = new Map(batch.filter(({ now }) => !now).map(({ path, before }) => [path, before]))
-  const tags = new Map(batch.map(({ path, before }) => [path, before]))
-  const movedDirectories = new Map<string, string>()
-  for (const { path, now, origin } of batch)
-    if (now?.type === 'folder' && origin && origin.path !== path && tags.get(origin.path) === origin.tag)
-      movedDirectories.set(path, origin.path)
-  const vacated = new Set(movedDirectories.values())
-  return batch.map(({ path, before, now, stored, origin, isBeside }) => {
-    // A file that is renamed over another continues the history of the replaced file, so it is not a move.
-    const isMoved = origin && before === null && deleted.get(origin.path) === origin.tag && origin.cid === stored?.cid
-    const from = isMoved || movedDirectories.has(path) ? origin : undefined
-    const isDistinct = now?.type === 'folder' && before !== null && (movedDirectories.has(path) || vacated.has(path))
-    return { path, before, now: now && { ...now, stored }, from, isDistinct, isBeside }
+  const byPath = new Map(batch.map((one) => [one.path, one]))
+  const renamed = batch.filter(
+    ({ path, origin }) => origin && origin.path !== path && byPath.get(origin.path)?.before === origin.tag,
+  )
+  /** The new path of each moved directory, by its old path. */
+  const targets = new Map<string, string>()
+  for (const { path, now, origin } of renamed) if (now?.type === 'folder') targets.set(origin!.path, path)
+  /** True if the path's former entry has left with its directory, and another directory has replaced that one. */
+  const isVacated = ({ path, origin }: BatchEntry): boolean => {
+    const [parent, to] = [parentOf(path), targets.get(parentOf(path))]
+    if (to === undefined || isDiscarded(parent, to) || origin?.path === path) return false
+    return byPath.get(parent)?.now?.type === 'folder'
+  }
+  const isMove = ({ path, before, now, origin, stored }: BatchEntry): boolean => {
+    if (now?.type === 'folder') return true
+    const source = byPath.get(origin!.path)!
+    if (source.now && !isVacated(source)) return false
+    // A file that is renamed by itself over another continues the history of the replaced file, so it is not a move.
+    return targets.get(parentOf(source.path)) === parentOf(path) || (before === null && origin!.cid === stored?.cid)
+  }
+  const moved = new Set(renamed.filter(isMove))
+  return batch.map((one) => {
+    const { path, before, now, stored, origin, isBeside } = one
+    const from = moved.has(one) ? origin : undefined
+    const isOther = now?.type === 'folder' ? moved.has(one) || targets.has(path) : isVacated(one) && !targets.has(path)
+    return { path, before, now: now && { ...now, stored }, from, isDistinct: before !== null && isOther, isBeside }
   })
 }

@@ -45,7 +45,7 @@ export interface Change {
   /** Absent for a deletion. */
   now?: (Attributes & Pick<Entry, 'stored' | 'copyOfMs'>) | undefined
   from?: { path: string; tag: string } | undefined
-  /** A different directory has taken over the path; see `Edit.isDistinct`. */
+  /** A different file or directory has taken over the path; see `Edit.isDistinct`. */
   isDistinct?: boolean | undefined
   /** The writer has not seen the folder's entry at this path. If the two differ, this becomes a conflict copy. */
   isBeside?: true | undefined

@@ -6,6 +6,7 @@ import { join, relative } from 'node:path'
 import { test } from 'node:test'
 import { putTagged } from '../../../src/folders/map/put.ts'
 import { locateReplaced } from '../../../src/folders/map/replaced-directories.ts'
+import { joinAndFollow } from '../../../src/folders/map/stranded.ts'
 import { commitChanges } from '../../../src/peer/mounts/commit.ts'
 import { locate } from '../../../src/peer/mounts/locate.ts'
 import { lookUp, pagesOf } from '../../../src/peer/mounts/tree.ts'
@@ -120,6 +121,28 @@ for (const [kind, moves, made, renames] of [
       await world.expect(keysAfter(moves))
     }
   })
+
+  for (const arrives of ['before', 'after'])
+    withKeys(`edits follow ${kind} in the mount if they arrive ${arrives} its commit`, 'key', async (world) => {
+      const { other } = world
+      for (const name of 'abc') await other.write(`${name}/file`, name)
+      await world.settle()
+      const editor = new Machine('editor', other.deps.writer)
+      await editor.hear(other)
+      await editor.writeOut()
+      editor.nowMs = other.nowMs
+      for (const name of 'abc') await editor.write(`${name}/file`, `edited ${name}`)
+      for (const [from, to] of renames) await world.fs.names.rename(from, to)
+      for (const path of made) await world.fs.names.make(path, folder).then(() => world.write('a/file', '1'))
+      if (arrives === 'before') await other.hear(editor)
+      await world.settle()
+      const mover = () => ({ writer: editor.writer, nowMs: other.nowMs + 10 })
+      editor.state = await joinAndFollow(editor.deps, [editor.state, other.state], mover)
+      await editor.writeOut()
+      const files = Object.entries(editor.tree).filter(([path]) => !path.endsWith('/'))
+      const edits = [...'abc'].map((name) => [`${moves[name] ?? name}/file`, `edited ${name}`])
+      assert.deepEqual(files, [...edits, ...made.map(() => ['a/file', '1'])].sort())
+    })
 
   test(`${kind} in the mount is published and not followed again, with a crash at any step`, { skip }, async (t) => {
     for (let count = 0, hasCrashed = true; hasCrashed; count++) {
@@ -238,3 +261,16 @@ withKeys('a new file that is still open is not shared when its rule is updated',
   world.fs.names.release(handle)
   await world.expect({ ...keysAfter({}), 'a/log': 'log' })
 })
+
+for (const [name, texts] of Object.entries({
+  'local-moves': ['', '{"tags":[["a', 'null', '{"tags":[1]}', '{"tags":[],"targets":[["a/key","../key"]]}'],
+  'last-rules': ['', '\0\0\0', 'key\0[{"sou', 'key\0{}', '/x/\\\\(\n!/y/\\\\(\n/z/[é-a]'],
+}))
+  withKeys(`a mount with a damaged ${name} works and shares no ignored file`, anchored({}), async (world) => {
+    for (const text of texts) {
+      fs.writeFileSync(join(world.directory, name), text)
+      await (await world.start()).expect(keysAfter({}))
+    }
+    await world.move(swap)
+    await world.expect(keysAfter(swap))
+  })
