@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { sleep } from '../../../src/base/clock.ts'
+import { diskLimits } from '../../../src/folders/disk/limits.ts'
 import { folderLimits } from '../../../src/folders/limits.ts'
 import { standalonePolicy } from '../../../src/folders/state/policy.ts'
 import { pair } from './pair.ts'
@@ -250,4 +252,24 @@ for (const movers of [1, 3])
     }
     for (const steps of movers === 1 ? rareHistories : []) await check(steps.split(', ').map(stepOf))
     await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 10 }), check), { seed: 1, numRuns: 20 })
+  })
+
+for (const [way, steps, [a, b]] of [
+  ['renamed', ['a c'], ['c', 'b']],
+  ['swapped', swap, ['b', 'a']],
+  ['renamed in a chain', ['b c', 'a b'], ['b', 'c']],
+])
+  test(`changes that arrive during a slow first scan follow a directory that was ${way}`, async (t) => {
+    const world = await pair(t, notes)
+    const { anna, ben, files, clock } = world
+    const fast = files.process()
+    const list = (...all) => sleep(clock, diskLimits.scanAloneMs).then(() => fast.list(...all))
+    t.mock.method(files, 'process', () => ({ ...fast, list }))
+    const changesIn = (directory, text) => ({ [`${directory}/notes`]: text, [`${directory}/${text}`]: 'new' })
+    await race(world, 'the mover has merged the edit', () => {
+      saveAll(ben, { ...changesIn('a', 'of a'), ...changesIn('b', 'of b') })
+      rename(anna, steps)
+    })
+    await clock.advance(60_000)
+    assert.deepEqual(await converge(world, [anna, ben]), { ...changesIn(a, 'of a'), ...changesIn(b, 'of b') })
   })

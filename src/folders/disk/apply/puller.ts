@@ -10,10 +10,11 @@ import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
 import { folderLimits } from '../../limits.ts'
+import { withAncestors } from '../../map/moved-directories.ts'
 import { longNamesIn } from '../../map/names.ts'
 import type { Changes, DiskStatus, Wanted } from '../../types.ts'
 import { ownersMode, stepTo } from '../decide.ts'
-import { inUse, isInaccessible } from '../fs/inspector.ts'
+import { inUse, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
 import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
@@ -151,6 +152,19 @@ export class Puller implements AsyncDisposable {
     if (!('wanted' in change)) return false
     const [{ item }, old] = [change.wanted, this.#deps.index.get(change.wanted.path)?.item]
     return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
+  }
+
+  /** True if a queued path is in a directory that has left its path since it was scanned. */
+  async hasDepartedParent(): Promise<boolean> {
+    const { index, files, root } = this.#deps
+    const parents = withAncestors(index.allWanted().map(({ path }) => parentOf(path)))
+    const entries = [...parents].flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.kind === 'folder')
+    for (const some of groupsOf(entries, statsAtOnce))
+      for (const [at, now] of (await files.statAll(some.map(({ path }) => root.at(path)))).entries()) {
+        if (now instanceof Error || now?.isFingerprintWeak) continue
+        if (now?.fingerprint !== some[at]!.stat.fingerprint) return true
+      }
+    return false
   }
 
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
