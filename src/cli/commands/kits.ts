@@ -185,11 +185,12 @@ function sayRest(
   if (others > 0) output.say(`the cluster has ${counted(others, 'private folder')} that this kit was not made for`)
 }
 
-function lineOf({ id, state, maker, machine, created, confirmedBy, folders }: KitInfo): string {
+function lineOf({ id, state, maker, machine, created, confirmedBy, folders, unstored }: KitInfo): string {
   const parts = [
     `made on ${machine ?? maker}, ${created.slice(0, 10)}`,
     confirmedBy.length > 0 && `confirmed on ${confirmedBy.join(', ')}`,
     folders.length > 0 && `opens ${folders.join(', ')}`,
+    unstored && `not known to be stored: if you have it, run '${commands.kitConfirm(id)}'`,
     state === 'unconfirmed' && `needs '${commands.kitConfirm(id)}' on a machine that can still read the folders`,
   ]
   return `${id}  ${state}  ${parts.filter(Boolean).join('; ')}`

@@ -109,7 +109,7 @@ function describe(
     ],
     paused: [
       'changes on the disk are not being read',
-      `see '${commands.folderStatus()}'; '${commands.folderResume()}' ends a pause`,
+      `see '${commands.folderStatus()}'; '${commands.folderResume('NAME')}' ends a pause`,
     ],
     unshareable: [`${counted(count, 'file')} cannot be shared`, `'${commands.folderStatus()}' gives the reasons`],
     localChanges: [`${counted(count, 'local change')} in a receive-only folder`, 'copy them into a folder that sends'],

@@ -83,3 +83,8 @@ test('a disk reports whether its writes are in progress, are refused or cannot e
   await world.clock.advance(500)
   assert.deepEqual(kinds(), [])
 })
+
+test('the commands in a reason name the folder', () => {
+  assert.match(reasonText({ kind: 'paused', folder: 'my files' }), /'potluck folder resume "my files"'/)
+  assert.match(reasonText({ kind: 'held', folder: 'my files', files: 1 }), /accept "my files"'.*revert "my files"'/)
+})

@@ -6,6 +6,7 @@ import { formatSize } from '../../../core/units.ts'
 
 const filesOf = ({ files = 0 }: WaitReason): string => (files === 1 ? '1 file' : `${files} files`)
 const peersOf = ({ peers = [] }: WaitReason): string => peers.join(', ')
+const nameOf = ({ folder = 'NAME' }: WaitReason): string => folder
 const copiesOf = ({ copies, wanted }: WaitReason): string =>
   wanted === undefined ? 'too few copies' : `${copies} of ${wanted} copies proven`
 
@@ -17,7 +18,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
     `the change of the presence setting is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
   excluded: () => 'the cluster does not accept this machine',
   failed: () => 'an error occurred',
-  paused: () => `it is paused; '${commands.folderResume()}' continues it`,
+  paused: (reason) => `it is paused; '${commands.folderResume(nameOf(reason))}' continues it`,
   directory: () => 'its directory cannot be synchronized',
   revoked: () => 'this machine no longer has access, so its changes are not shared',
   foreign: () => 'the members of this cluster do not know this folder',
@@ -30,7 +31,8 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   staged: () => 'changes in a mount cannot be shared',
   unshareable: (reason) => `${filesOf(reason)} cannot be shared`,
   localChanges: (reason) => `it is receive-only, and has local changes to ${filesOf(reason)}`,
-  held: (reason) => `decide about ${filesOf(reason)} with '${commands.folderAccept()}' or '${commands.folderRevert()}'`,
+  held: (reason) =>
+    `decide about ${filesOf(reason)} with '${commands.folderAccept(nameOf(reason))}' or '${commands.folderRevert(nameOf(reason))}'`,
   writing: (reason) =>
     reason.files
       ? `${filesOf(reason)} (${formatSize(reason.bytes ?? 0)}) still to be written`
