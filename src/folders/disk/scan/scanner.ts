@@ -27,6 +27,7 @@ import type { Stored } from '../storage.ts'
 import { GrowingFiles } from './growing-files.ts'
 import type { ScanCost } from './intervals.ts'
 import { LateMoves } from './late-moves.ts'
+import { hasReplacement, movedMidScan } from './mid-scan-moves.ts'
 import type { Origins } from './origins.ts'
 import { mayCommitSoon, type Read, readChanged } from './read-items.ts'
 import { inRenameOrder } from './rename-order.ts'
@@ -192,7 +193,7 @@ export class Scanner {
 
   /** Reads and reports a batch of paths. Returns the total size of the changed files that were ready to be read. */
   async #processBatch(paths: string[], { signal }: Abortable): Promise<number> {
-    const { root, clock, origins } = this.#deps
+    const { root, index, clock, origins, queued } = this.#deps
     await root.require()
     let statAtMs = clock.nowMs()
     let changed = await this.#admitted(await this.#deps.leftovers.screen(await this.#changedAt(paths)), { signal })
@@ -206,16 +207,20 @@ export class Scanner {
       for (const each of changed) origins.note(each)
       const before = new Map(changed.map((each) => [each.path, each]))
       // Wait and inspect again if a path has only just changed, or is missing: its disk may be in the middle of an
-      // unmount.
+      // unmount. After a replacement, the wait lets the watcher report where the new directory came from.
       if (
+        hasReplacement(index, changed) ||
         changed.some(({ now, volume }) => !now || now.changedMs + volume.timeStepMs > statAtMs - diskLimits.quietMs)
       ) {
         await sleep(clock, diskLimits.quietMs, signal)
         statAtMs = clock.nowMs()
         changed = await this.#changedAt([...before.keys()], before)
       }
+      const moved = await movedMidScan(this.#deps, changed, queued())
       const { busy = [], resting = [] } = Object.groupBy(changed, (each) =>
-        !isQuiet(before.get(each.path)?.now, each) || this.#growing.waits(each, clock.nowMs()) ? 'busy' : 'resting',
+        moved.has(each.path) || !isQuiet(before.get(each.path)?.now, each) || this.#growing.waits(each, clock.nowMs())
+          ? 'busy'
+          : 'resting',
       )
       before.clear()
       for (const { path } of busy) this.again.set(path, 'busy')
