@@ -29,18 +29,28 @@ export class ReplacedDirectories {
   readonly #deps: Deps
   /** Indexed directories for which another version has been queued. */
   readonly #due = new Set<string>()
+  /**
+   * The last version tags of directories whose removal was queued. One with ignored files stays as a leftover, without
+   * a tag, and its path may be used again before those files have followed the move.
+   */
+  readonly #lastTags = new Map<string, string>()
   #hasReadQueue: boolean
 
   constructor(deps: Deps) {
     this.#deps = deps
     deps.index.onWrite((change) => {
       if ('wanted' in change) this.#note(change.wanted)
+      else if ('forget' in change) this.#lastTags.delete(change.forget)
+      else if ('entry' in change && change.entry.tag !== undefined) this.#lastTags.delete(change.entry.path)
     })
     this.#hasReadQueue = deps.index.missing.others === 0
   }
 
   #note({ path, item }: Wanted): void {
-    if (item?.type === 'folder' && this.#deps.index.get(path)?.item.type === 'folder') this.#due.add(path)
+    const entry = item && item.type !== 'folder' ? undefined : this.#deps.index.get(path)
+    if (entry?.item.type !== 'folder') return
+    if (item) this.#due.add(path)
+    else if (entry.tag !== undefined) this.#lastTags.set(path, entry.tag)
   }
 
   /**
@@ -86,7 +96,7 @@ export class ReplacedDirectories {
   async #locate(paths: readonly string[]): Promise<Map<string, string>> {
     const { index, state, spellings } = this.#deps
     const stored = paths.flatMap((local) => {
-      const tag = index.get(local)?.tag
+      const tag = index.get(local)?.tag ?? this.#lastTags.get(local)
       return tag === undefined ? [] : [{ local, ...splitTag(local, tag)[0]! }]
     })
     const places = await state.locateReplaced?.(stored)
