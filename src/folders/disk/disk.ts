@@ -105,6 +105,7 @@ export class Disk implements FolderDisk {
       placer: new Placer({ ...applyDeps, underWay: () => this.#puller.underWay }),
       setAside: this.#asides,
       onChanged,
+      isScanned: () => this.#scheduler.isScanned,
       onFree: () => this.#wakePuller(),
     })
     this.#deselection = new Deselection({
@@ -394,7 +395,9 @@ export class Disk implements FolderDisk {
     if (!this.#scheduler.mayWrite) return { next: 'later', delayMs: folderLimits.retryMostMs }
     this.#isWriting = true
     this.#writeError = undefined
-    const delayMs = await this.#pull(signal)
+    const delayMs = await this.#puller
+      .enqueueChanges({ signal })
+      .then(() => this.#puller.work({ signal }))
       .catch((error: unknown) => {
         this.#writeError = error
         throw error
@@ -407,19 +410,6 @@ export class Disk implements FolderDisk {
     return whileActive(Math.min(delayMs ?? folderLimits.retryMostMs, tidyInMs), {
       unless: delayMs !== undefined || Number.isFinite(tidyInMs) || this.#asides.bytes > 0,
     })
-  }
-
-  /**
-   * Returns the delay until the next attempt, if one is needed. The first scan must find a moved directory before
-   * anything is written at its old path, or that change could not follow the move.
-   */
-  async #pull(signal: AbortSignal): Promise<number | undefined> {
-    const [{ isScanned }, { reported }] = [this.#scheduler, this.#scanner]
-    await this.#puller.enqueueChanges({ signal })
-    if (!isScanned && (await this.#puller.hasDepartedParent())) return diskLimits.scanMs
-    // The scan may have just reported the move, and the queue is then outdated.
-    if (!isScanned && this.#scanner.reported !== reported) return 0
-    return await this.#puller.work({ signal })
   }
 
   async #rehashSlice(signal: AbortSignal): Promise<StepResult> {

@@ -131,6 +131,8 @@ export const diskLimits = {
   largeFilesAtOnce: 4,
   /** The shortest pause between scans of a directory that cannot be watched. */
   scanMs: 2_000,
+  /** The longest that remote changes wait for the scan of a directory that has left its path, after the first scan. */
+  departedMs: 10_000,
   /**
    * The shortest pause between scans of a watched directory. It is still scanned, because the watcher may lose events.
    */

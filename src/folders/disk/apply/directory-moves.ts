@@ -50,7 +50,7 @@ export class DirectoryMoves {
    * Finds renamed directories among the queued changes, and renames them on disk where that is safe. Does nothing
    * unless removals were queued since the last call. Throws if a directory was moved but the index was not updated.
    */
-  async follow(parents: Pick<Parents, 'need'>, isUnderWay: (path: string) => boolean): Promise<void> {
+  async follow(parents: Pick<Parents, 'need'>, isBusy: (path: string) => boolean): Promise<void> {
     if (!this.#hasNewRemovals) return
     this.#hasNewRemovals = false
     const moves = await this.#corrected(await this.#find())
@@ -59,8 +59,9 @@ export class DirectoryMoves {
         for (const inner of this.#subdirectories(move)) moves.push(inner)
         continue
       }
+      if (isBusy(move.to)) continue
       await parents.need(parentOf(move.to)).catch(() => {})
-      const isMoved = await this.#carryOut(move, isUnderWay).catch((error: unknown) => {
+      const isMoved = await this.#carryOut(move, isBusy).catch((error: unknown) => {
         this.#deps.onUnrecorded()
         throw error
       })
@@ -145,7 +146,7 @@ export class DirectoryMoves {
   }
 
   /** True if the directory was renamed. */
-  #carryOut(move: DirectoryMove, isUnderWay: (path: string) => boolean): Promise<boolean> {
+  #carryOut(move: DirectoryMove, isBusy: (path: string) => boolean): Promise<boolean> {
     const { files, index, root, turns } = this.#deps
     return turns.run(async () => {
       const breaks = new Breaks(this.#deps.clock)
@@ -154,7 +155,7 @@ export class DirectoryMoves {
         entries.push(entry)
         await breaks.due()
       }
-      if (!(await this.#isSafe(move, entries, isUnderWay).catch(() => false))) return false
+      if (!(await this.#isSafe(move, entries, isBusy).catch(() => false))) return false
       // Record the intent first, or a crash would make the move look like the user's own.
       await index.write([{ moving: move }])
       await files.rename(root.at(move.from), root.at(move.to)).catch(() => {})
@@ -212,7 +213,7 @@ export class DirectoryMoves {
   async #isSafe(
     { from, to }: DirectoryMove,
     entries: readonly MovedEntry[],
-    isUnderWay: (path: string) => boolean,
+    isBusy: (path: string) => boolean,
   ): Promise<boolean> {
     const { files, root, inspector, held, readOnly, exclusions } = this.#deps
     requirePath(to, platform.name)
@@ -238,7 +239,7 @@ export class DirectoryMoves {
     for (const { entry, newPath, atSource, atTarget } of entries) {
       const { path, item, isMount, tag, losses } = entry
       const isRemoved = atSource ? !atSource.item : tag === undefined
-      if (!isRemoved || isMount || losses?.includes('journal') || isUnderWay(path) || isUnderWay(newPath)) return false
+      if (!isRemoved || isMount || losses?.includes('journal') || isBusy(path) || isBusy(newPath)) return false
       if (atTarget?.item && isSameItem(item, atTarget.item)) alike++
     }
     if (all.length > diskLimits.originsKept || 2 * alike < all.length) return false

@@ -10,17 +10,17 @@ import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
 import { folderLimits } from '../../limits.ts'
-import { withAncestors } from '../../map/moved-directories.ts'
 import { longNamesIn } from '../../map/names.ts'
 import type { Changes, DiskStatus, Wanted } from '../../types.ts'
 import { ownersMode, stepTo } from '../decide.ts'
-import { inUse, isInaccessible, statsAtOnce } from '../fs/inspector.ts'
+import { inUse, isInaccessible } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
 import { PathSet } from '../holds/path-set.ts'
 import { type IndexChange, parentOf, versionOf } from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
 import type { Asides } from './asides.ts'
+import { DepartedParents, type DepartedParentsDeps } from './departed-parents.ts'
 import { DirectoryMoves, type DirectoryMovesDeps } from './directory-moves.ts'
 import { Downloader, type DownloaderDeps } from './downloader.ts'
 import { Parents } from './parents.ts'
@@ -29,10 +29,8 @@ import { Postponed } from './postponed.ts'
 import { ReplacedDirectories } from './replaced-directories.ts'
 import { isSmall, pullSmallFiles, type SmallWanted } from './small-files.ts'
 
-export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps {
+export interface PullerDeps extends DownloaderDeps, DirectoryMovesDeps, DepartedParentsDeps {
   setAside: Asides
-  /** Called when there may be more work. */
-  onFree: () => void
 }
 
 interface UnderWay {
@@ -54,6 +52,7 @@ export class Puller implements AsyncDisposable {
   #nextDone = Promise.withResolvers<void>()
   readonly #postponed: Postponed
   readonly #parents: Parents
+  readonly #departed: DepartedParents
   readonly #downloader: Downloader
   readonly #replacedDirectories: ReplacedDirectories
   readonly directoryMoves: DirectoryMoves
@@ -64,6 +63,7 @@ export class Puller implements AsyncDisposable {
     this.#deps = deps
     this.#postponed = new Postponed(deps.clock, (path) => deps.index.wanted(path) !== undefined)
     this.#parents = new Parents(deps)
+    this.#departed = new DepartedParents(deps)
     this.#downloader = new Downloader(deps)
     this.#replacedDirectories = new ReplacedDirectories({ ...deps, parents: this.#parents })
     this.directoryMoves = new DirectoryMoves(deps)
@@ -106,42 +106,47 @@ export class Puller implements AsyncDisposable {
 
   /** Adds the changes of the shared state to the queue. */
   async enqueueChanges({ signal }: Abortable = {}): Promise<void> {
-    const { state, index, turns, exclusions } = this.#deps
-    const enters = (directory: string): boolean => exclusions.selected.has(directory)
-    await turns.run(async () => {
-      let listed: Changes
-      do listed = state.changes({ signal, isAll: exclusions.areNew, enters })
-      while (await this.#deps.selectionMoves.followFolder())
-      const { root, isAll, wanted: all } = listed
-      if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
-      // Check once whether the queue is empty. It usually is, and then no lookup is needed for each path.
-      const hasWanted = index.hasWanted
-      let changes: IndexChange[] = []
-      for await (const wanted of isAll ? withRemovals(this.#deps, all, { signal }) : all) {
-        const { path, item, tag } = wanted
-        const old = hasWanted ? index.wanted(path) : undefined
-        // The removal of a deselected file stays queued.
-        if (old && !old.item && !exclusions.selected.has(path) && index.get(path)) continue
-        const isSettled = !exclusions.selected.has(path) || exclusions.matchesRule(path, item?.type === 'folder')
-        const entry = isSettled ? undefined : index.get(path)
-        const isThere = isSettled || (item ? entry?.tag === tag : !entry)
-        // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
-        if (isThere && entry && item && versionOf(entry) !== versionOf(wanted))
-          changes.push({ entry: { ...entry, item } })
-        if (isThere && !old) continue
-        changes.push(isThere ? { done: wanted.path } : { wanted })
-        this.#postponed.delete(wanted.path)
-        const underWay = this.#underWay.get(wanted.path)
-        if (underWay?.isBatched) underWay.isOutdated = true
-        else underWay?.stop.abort(new Error('there is a newer version'))
-        if (changes.length < folderLimits.editsAtOnce) continue
-        await index.write(changes)
-        changes = []
-      }
-      if (changes.length > 0) await index.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
-      await state.written(root)
-      await exclusions.settled()
+    await this.#deps.turns.run(async () => {
+      await this.#enqueue({ signal })
+      await this.#departed.check({ signal })
     })
+  }
+
+  async #enqueue({ signal }: Abortable): Promise<void> {
+    const { state, index, exclusions } = this.#deps
+    const enters = (directory: string): boolean => exclusions.selected.has(directory)
+    let listed: Changes
+    do listed = state.changes({ signal, isAll: exclusions.areNew, enters })
+    while (await this.#deps.selectionMoves.followFolder())
+    const { root, isAll, wanted: all } = listed
+    if (root === '' || (root === state.done && !isAll)) return await exclusions.settled()
+    // Check once whether the queue is empty. It usually is, and then no lookup is needed for each path.
+    const hasWanted = index.hasWanted
+    let changes: IndexChange[] = []
+    for await (const wanted of isAll ? withRemovals(this.#deps, all, { signal }) : all) {
+      const { path, item, tag } = wanted
+      const old = hasWanted ? index.wanted(path) : undefined
+      // The removal of a deselected file stays queued.
+      if (old && !old.item && !exclusions.selected.has(path) && index.get(path)) continue
+      const isSettled = !exclusions.selected.has(path) || exclusions.matchesRule(path, item?.type === 'folder')
+      const entry = isSettled ? undefined : index.get(path)
+      const isThere = isSettled || (item ? entry?.tag === tag : !entry)
+      // Index the shared mode, so that a later edit does not spread the mode that this disk happens to show.
+      if (isThere && entry && item && versionOf(entry) !== versionOf(wanted))
+        changes.push({ entry: { ...entry, item } })
+      if (isThere && !old) continue
+      changes.push(isThere ? { done: wanted.path } : { wanted })
+      this.#postponed.delete(wanted.path)
+      const underWay = this.#underWay.get(wanted.path)
+      if (underWay?.isBatched) underWay.isOutdated = true
+      else underWay?.stop.abort(new Error('there is a newer version'))
+      if (changes.length < folderLimits.editsAtOnce) continue
+      await index.write(changes)
+      changes = []
+    }
+    if (changes.length > 0) await index.write(changes, { isDeferred: changes.every((one) => this.#replaces(one)) })
+    await state.written(root)
+    await exclusions.settled()
   }
 
   /**
@@ -154,27 +159,15 @@ export class Puller implements AsyncDisposable {
     return this.#deps.mode === 'both' && item?.type === 'file' && old?.type === 'file' && !old.cid.equals(item.cid)
   }
 
-  /** True if a queued path is in a directory that has left its path since it was scanned. */
-  async hasDepartedParent(): Promise<boolean> {
-    const { index, files, root } = this.#deps
-    const parents = withAncestors(index.allWanted().map(({ path }) => parentOf(path)))
-    const entries = [...parents].flatMap((path) => index.get(path) ?? []).filter(({ stat }) => stat.kind === 'folder')
-    for (const some of groupsOf(entries, statsAtOnce))
-      for (const [at, now] of (await files.statAll(some.map(({ path }) => root.at(path)))).entries()) {
-        if (now instanceof Error || now?.isFingerprintWeak) continue
-        if (now?.fingerprint !== some[at]!.stat.fingerprint) return true
-      }
-    return false
-  }
-
   /** Starts the work that is due. Returns the delay until the next retry, or undefined if there is none. */
   async work({ signal }: Abortable = {}): Promise<number | undefined> {
     const { index, clock } = this.#deps
-    let nextMs: number | undefined
+    let nextMs = this.#departed.isWaiting ? clock.monotonicMs() + diskLimits.scanMs : undefined
+    const isBusy = (path: string): boolean => this.#underWay.has(path) || this.#departed.blocks(path)
     const isDue = (wanted: Wanted) => {
       const { path } = wanted
       signal?.throwIfAborted()
-      if (this.#underWay.has(path) || this.#deps.deletions.blocks(wanted)) return false
+      if (isBusy(path) || this.#deps.deletions.blocks(wanted)) return false
       const untilMs = this.#postponed.get(path)?.untilMs ?? 0
       if (untilMs <= clock.monotonicMs()) return true
       nextMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, untilMs)
@@ -182,7 +175,7 @@ export class Puller implements AsyncDisposable {
     }
     await this.#checkInUse()
     await this.#deps.stubs.follow()
-    await this.directoryMoves.follow(this.#parents, (path) => this.#underWay.has(path))
+    await this.directoryMoves.follow(this.#parents, isBusy)
     await this.#replacedDirectories.follow({ signal })
     // Removals come first, because they free space and names.
     let hasRemoved = false
