@@ -32,7 +32,7 @@ testPreset('conversion', { seeds: [1, 2], peers: 4, steps: 20 }, [
   'storage machines see nothing of a converted folder',
 ])
 
-testPreset('kits', { seeds: [1, 5], peers: 4, steps: 16 }, [
+testPreset('kits', { seeds: [1, 5, 6], peers: 4, steps: 16 }, [
   'no machine keeps or sends the secret of a kit',
   'a kit that is cut off opens nothing newer',
   'a valid kit restores after a fire',
