@@ -230,6 +230,14 @@ test('lengths: long files and functions are found, and exceptions that are not n
   finds(style.lengths(files({ 'src/core/b.ts': '' }), { 'src/core/b.ts': 'a table' }), /remove its exception/)
 })
 
+test('lengths: blank lines and comments do not count towards a function', () => {
+  const step = '// Why: é😀\n/* and\nhow */\nx() // beside code\n\n'
+  const withSteps = (count) => files({ 'src/core/a.ts': `function f() {\n${step.repeat(count)}}` })
+
+  finds(style.lengths(withSteps(68), {}))
+  finds(style.lengths(withSteps(69), {}), /a\.ts: f: 71 lines/)
+})
+
 test('ports: direct use of clocks, timers or randomness outside base is found', () => {
   const ways = 'Date.now(); new Date(); Math.random(); performance.now(); setTimeout(f, 1); setInterval(f, 1)'
   const sources = files({

@@ -61,9 +61,19 @@ export type Reasons = Record<string, string>
 const fileLinesMax = 1_000
 const functionLinesMax = 70
 
+/** The text of a file with spaces in place of its comments, so that offsets and line numbers still apply. */
+function withoutComments({ text, comments }: Source): string {
+  let code = ''
+  for (const { start, end } of comments) {
+    code += text.slice(code.length, start)
+    code += text.slice(start, end).replace(/[^\n]/g, ' ')
+  }
+  return code + text.slice(code.length)
+}
+
 /**
- * Functions have at most 70 lines. The limit for files is generous: a file has one job, whatever its length. An exception that is
- * no longer needed is a finding too.
+ * Functions have at most 70 lines of code; blank lines and comments are free. The limit for files is generous: a file has one
+ * job, whatever its length. An exception that is no longer needed is a finding too.
  */
 export function lengths(sources: Source[], exceptions: Reasons): Finding[] {
   const unneeded = new Set(Object.keys(exceptions))
@@ -75,9 +85,11 @@ export function lengths(sources: Source[], exceptions: Reasons): Finding[] {
   for (const source of inSource(sources)) {
     const lines = source.text.trimEnd().split('\n').length
     note(source.path, lines, fileLinesMax, 'split it where it has two ideas')
+    const code = withoutComments(source)
     for (const { node, parent } of nodesOf(source.program)) {
       if (!/^(FunctionDeclaration|FunctionExpression|ArrowFunctionExpression)$/.test(node.type)) continue
-      const length = lineOf(source, node.end) - lineOf(source, node.start) + 1
+      const lines = code.slice(node.start, node.end).split('\n')
+      const length = lines.filter((line) => line.trim() !== '').length
       const name = nameOf(node.id) ?? nameOf(parent?.key) ?? nameOf(parent?.id) ?? `line ${lineOf(source, node.start)}`
       note(`${source.path}: ${name}`, length, functionLinesMax, 'give a part of it a name')
     }
