@@ -151,6 +151,9 @@ export const peerStatus = object({
   bytesSent: optional(count()),
   bytesReceived: optional(count()),
   workers: optional(list(worker)),
+  failures: optional(
+    list(object({ task: text(), count: count() }), 'failures since the start that no caller received'),
+  ),
   uptimeSeconds: optional(count()),
   gateway: optional(text('gateway URL for browsers on this machine')),
   s3: optional(text('URL of the S3 listener, if there is one')),

@@ -2,6 +2,7 @@
 // from the caller's signal when it ends. Otherwise listeners would pile up on long-lived signals (nodejs/node#52635).
 import type { Clock } from './clock.ts'
 import { BaseError } from './errors.ts'
+import { abandoned } from './failures.ts'
 
 /** The last argument of every function that can be cancelled while it waits. */
 export interface Abortable {
@@ -37,7 +38,7 @@ export async function withDeadline<T>(
 export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise
   if (signal.aborted) {
-    promise.catch(() => {})
+    promise.catch(abandoned)
     return Promise.reject(signal.reason)
   }
   return new Promise((resolve, reject) => {

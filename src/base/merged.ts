@@ -1,6 +1,8 @@
 // Merges several async generators into one. The first error ends the merged stream, so a source whose failure should
 // not stop the others must catch its own errors.
 
+import { abandoned } from './failures.ts'
+
 /** Yields items in order of arrival until all sources have ended. */
 export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T> {
   const next = async (source: AsyncGenerator<T>) => ({ source, result: await source.next() })
@@ -16,6 +18,6 @@ export async function* merged<T>(sources: AsyncGenerator<T>[]): AsyncGenerator<T
     }
   } finally {
     // Not awaited: a source with a pending request ends only when its signal aborts.
-    for (const source of waiting.keys()) void source.return(undefined).catch(() => {})
+    for (const source of waiting.keys()) void source.return(undefined).catch(abandoned)
   }
 }

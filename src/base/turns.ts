@@ -1,12 +1,14 @@
 // Runs async tasks one at a time. Each starts when all earlier ones have succeeded or failed.
 
+import { handledElsewhere } from './failures.ts'
+
 export class Turns {
   #last: Promise<unknown> = Promise.resolve()
 
   run<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work)
     // The caller receives the failure, and the next task still runs.
-    this.#last = turn.catch(() => {})
+    this.#last = turn.catch(handledElsewhere)
     return turn
   }
 }
@@ -23,11 +25,9 @@ export class TurnsByKey<K> {
   run<T>(key: K, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key)
     const turn = before ? before.then(work) : work()
-    const ended = turn
-      .catch(() => {})
-      .then(() => {
-        if (this.#last.get(key) === ended) this.#last.delete(key)
-      })
+    const ended = turn.catch(handledElsewhere).then(() => {
+      if (this.#last.get(key) === ended) this.#last.delete(key)
+    })
     this.#last.set(key, ended)
     return turn
   }

@@ -3,6 +3,7 @@
 // automatically, since only the caller knows whether that is safe.
 import type { Clock } from '../../base/clock.ts'
 import { sleep } from '../../base/clock.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { CoreError } from '../block.ts'
 import { limits } from '../limits.ts'
@@ -92,7 +93,7 @@ class StreamCalls implements Calls {
     const serving = [...this.#served]
     for (const [channel] of serving) channel.abort(stopped())
     const limit = new AbortController()
-    const givenUp = sleep(this.#deps.clock, times.stopMs / 2, limit.signal).catch(() => {})
+    const givenUp = sleep(this.#deps.clock, times.stopMs / 2, limit.signal).catch(waitCancelled)
     await Promise.race([Promise.allSettled(serving.map(([, done]) => done)), givenUp])
     limit.abort()
   }

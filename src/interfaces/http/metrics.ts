@@ -19,7 +19,7 @@ export interface ProcessUse {
 }
 
 export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {
-  const { store, replicas, relaying, waiting, workers = [] } = status
+  const { store, replicas, relaying, waiting, workers = [], failures = [] } = status
   const one = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
   const each = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
     name,
@@ -71,6 +71,11 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
       ({ failuresInARow }) => failuresInARow,
       'consecutive failed steps per background worker',
     ),
+    {
+      name: 'potluck_task_failures_total',
+      help: 'failures to store, replicate or delete that no caller received, per task',
+      samples: failures.map(({ task, count }) => [count, { task }]),
+    },
     one('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
     one('process_resident_memory_bytes', memoryBytes, 'resident memory'),
   ]

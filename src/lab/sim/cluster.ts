@@ -2,6 +2,7 @@
 // partition them. Identities, clock skew and all delays derive from one seed. The caller supplies the programs, which
 // reach their environment only through `MachinePorts`.
 import { base58btc } from 'multiformats/bases/base58'
+import { countingLog } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type Random, seededRandom } from '../../base/random.ts'
 import { openMemoryStore } from '../../content/store/memory.ts'
@@ -185,7 +186,7 @@ export class Cluster<P extends AsyncDisposable> {
       secrets,
       clock,
       random: fork(this.random),
-      log: this.#deps.log(peer.name),
+      log: countingLog(this.#deps.log(peer.name), clock),
       table: (name) => disk.table(name),
       openStore: (linksOf, userFile) =>
         openMemoryStore({

@@ -5,7 +5,7 @@
 import type { CheckResult } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { Log } from '../../base/log.ts'
+import type { CountingLog } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { WorkerLoop } from '../../base/worker.ts'
@@ -65,7 +65,7 @@ export interface OnlineDeps extends ActivityDeps {
   linksOf: LinksOf
   clock: Clock
   random: Random
-  log: Log
+  log: CountingLog
   hubPort: HubPort
   environment: Environment
   beforeFolderRename?: BeforeFolderRename

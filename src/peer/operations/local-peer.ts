@@ -20,6 +20,7 @@ import type { CheckResult, PreviewOptions, Status } from '../../api/peer.ts'
 import type { Collected, PinInfo, PinOptions, PreviewInfo, Verified } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
+import { abandoned } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import { runWorkers } from '../../base/worker.ts'
@@ -470,13 +471,19 @@ export class LocalPeer implements Peer {
     wantsPairing(options) ? await this.devices.pair(options) : { url: this.page.link() }
   readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
   /** The implementation of `stop`. A program that must close its own servers first replaces this function. */
-  shutDown = (): Promise<void> => this.#scope.close()
+  shutDown = (): Promise<void> => this.#close()
 
   config(key?: string, value?: string): Promise<Partial<Config>> {
     return this.#lifecycle.configure(key, value)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    return this.#close()
+  }
+
+  #close(): Promise<void> {
+    const { failures } = this.#deps.log
+    if (failures) failures.isStopping = true
     return this.#scope.close()
   }
 
@@ -485,7 +492,7 @@ export class LocalPeer implements Peer {
     this.#deps.log.warn(why.message)
     await this.#operations.stop(why)
     // Wait up to `stopMs` for the peer to close. Meanwhile, clients with pending requests can receive the error.
-    await Promise.race([this.#scope.close().catch(() => {}), sleep(this.#deps.clock, times.stopMs)])
+    await Promise.race([this.#close().catch(abandoned), sleep(this.#deps.clock, times.stopMs)])
     return why
   }
 

@@ -6,6 +6,7 @@ import type { Peer } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { countingLog } from '../../base/failures.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
@@ -53,11 +54,12 @@ export async function openPeer({
   online,
   doing,
   flags = {},
-  log = silentLog,
+  log: output = silentLog,
   hasDesktop = false,
   signal,
 }: OpenOptions): Promise<LocalPeer> {
   await using scope = new Scope()
+  const log = countingLog(output, systemClock)
   await home.make()
   const deps = { home, clock: systemClock, random: systemRandom, log, linksOf, hubPort: { port: undefined } }
   scope.defer(await withReserve(home, () => lockHome(deps, { doing, waitMs: lockWaitMs, signal })))

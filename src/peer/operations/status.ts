@@ -24,7 +24,7 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { lockedHere } from './folders/locked.ts'
 import type { PageLinks } from './page-links.ts'
 
-export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock'> {
+export interface OwnFacts extends Pick<OnlineDeps, 'store' | 'home' | 'clock' | 'log'> {
   online: Online | undefined
   config: Config
   page: PageLinks
@@ -47,6 +47,7 @@ export async function wholeStatus(own: OwnFacts, options: Abortable): Promise<St
   return {
     ...offline,
     ...(await statusOf(online, { ...own, uptimeMs: clock.monotonicMs() - own.startedMs }, options)),
+    failures: Array.from(own.log.failures?.counts ?? [], ([task, count]) => ({ task, count })),
     network: own.config.network,
     gateway: page.gateway,
     ...page.protocols,

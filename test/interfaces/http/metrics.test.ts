@@ -7,7 +7,8 @@ import { metricsOf, metricsText } from '../../../src/interfaces/http/metrics.ts'
 
 const store = { blocks: 7, bytes: 2_048, inlineBytes: 0, fileBytes: 2_048, referencedBytes: 0, pins: 1 }
 const workers = [{ name: 'scrub "all"', status: '', errors: 3, failuresInARow: 1 }]
-const status: Status = { version: '1.0', home: '/srv/secret', running: true, store, bytesSent: 5, workers }
+const failures = [{ task: 'delete a block', count: 2 }]
+const status: Status = { version: '1.0', home: '/srv/secret', running: true, store, bytesSent: 5, workers, failures }
 const metrics = metricsOf(status, { cpuSeconds: 1.5, memoryBytes: 1e8 })
 
 test('metrics use the Prometheus format, and unknown values are omitted', () => {
@@ -15,6 +16,7 @@ test('metrics use the Prometheus format, and unknown values are omitted', () => 
   assert.ok(text.includes('# TYPE potluck_store_blocks gauge\npotluck_store_blocks 7\n'))
   assert.ok(text.includes('# TYPE potluck_sent_bytes_total counter\npotluck_sent_bytes_total 5\n'))
   assert.ok(text.includes('potluck_worker_errors_total{worker="scrub \\"all\\""} 3\n'))
+  assert.ok(text.includes('potluck_task_failures_total{task="delete a block"} 2\n'))
   assert.doesNotMatch(text, /potluck_members|undefined|NaN|secret/)
 })
 
