@@ -1,5 +1,6 @@
 // The log: one line per event, for people who run a peer. Components write to a `Log` instead of printing.
 
+export const logLevels = ['error', 'warn', 'info', 'debug'] as const
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 export interface Log {
@@ -19,22 +20,56 @@ export type LogForm = (typeof logForms)[number]
 const ranks: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 }
 
 /** A log that hands lines of at least `level` to `print`. */
-export function lineLog(level: LogLevel, print: (line: string) => void, { form, now }: LineOptions = plain): Log {
+export function lineLog(level: LogLevel, print: (line: string) => void, options: LineOptions = plain): Log {
+  const { form, now, reword } = options
   const lines: Record<LogForm, (own: LogLevel, sentence: string) => string> = {
     plain: (own, sentence) => `${own === 'info' ? '' : `${own}: `}${sentence}`,
     text: (own, sentence) => `${now()} ${own.padEnd(5)} ${sentence}`,
     json: (own, sentence) => JSON.stringify({ at: now(), level: own, sentence }),
   }
   const at = (own: LogLevel) => (sentence: string) => {
-    if (ranks[own] >= ranks[level]) print(lines[form](own, sentence))
+    if (ranks[own] >= ranks[level]) print(lines[form](own, reword?.(sentence) ?? sentence))
   }
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}
+
+export interface AdjustableLog extends Log {
+  setLevel(level: LogLevel): void
+}
+
+/** The last step before events reach an operator: drops those below the level, and makes one line of each other. */
+export function adjustableLog(output: Log, initialLevel: LogLevel): AdjustableLog {
+  let level = initialLevel
+
+  const at = (own: LogLevel) => (sentence: string) => {
+    if (ranks[own] >= ranks[level]) output[own](asOneLine(sentence))
+  }
+
+  return {
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+    setLevel(changed) {
+      level = changed
+    },
+  }
+}
+
+/** Control characters, line separators and bidirectional overrides. */
+const unprintable = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
+
+/** Sentences quote file names and the errors of other peers, which must not be able to begin a line of their own. */
+function asOneLine(sentence: string): string {
+  return sentence.replace(unprintable, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 export interface LineOptions {
   form: LogForm
   /** The present time, ISO 8601. */
   now: () => string
+  /** Changes a sentence before it is formatted. */
+  reword?: (sentence: string) => string
 }
 
 const plain: LineOptions = { form: 'plain', now: () => '' }

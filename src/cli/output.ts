@@ -46,6 +46,11 @@ export class Output {
     if (!this.isVerbose) this.#names = names
   }
 
+  /** Inserts the names in advance, for text that will be encoded: a name may come with quotes. */
+  named(text: string): string {
+    return withNames(text, this.#names)
+  }
+
   /** Prints one result: `document` with `--json`, else `value` if given and stdout is not a terminal, else `text`. */
   async result(document: object, text: string, value?: string): Promise<void> {
     this.clear()

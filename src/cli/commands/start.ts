@@ -5,7 +5,7 @@ import { existsSync, fstatSync } from 'node:fs'
 import * as commands from '../../advice/commands.ts'
 import { systemClock } from '../../base/clock.ts'
 import { exitProcess } from '../../base/exit.ts'
-import { type LogForm, lineLog, logForms } from '../../base/log.ts'
+import { adjustableLog, type LogForm, lineLog, logForms } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { times } from '../../core/times.ts'
 import type { Gateway } from '../../interfaces/gateway/server.ts'
@@ -116,10 +116,12 @@ async function start(
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../peer/operations/open.ts')
-  const log = lineLog('info', (line) => output.say(line), {
+  const lines = lineLog('debug', (line) => output.say(line), {
     form,
     now: () => new Date(systemClock.nowMs()).toISOString(),
+    reword: (sentence) => output.named(sentence),
   })
+  const log = adjustableLog(lines, 'info')
   const [isNew, wasStarted] = [await home.isMissing(), hasKeys(home)]
   await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal, hasDesktop: true })
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings))

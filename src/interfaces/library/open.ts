@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stayAwake } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log, LogLevel } from '../../base/log.ts'
+import { type AdjustableLog, adjustableLog, type Log, type LogLevel } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { type Config, configKeys, parseSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
@@ -136,12 +136,12 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
 
 /**
  * Wraps the application's logger, which may lack levels, need its `this`, or throw. None of that may break the peer's
- * background work.
+ * background work. It gets every level unless `log.level` is set, since most loggers have a filter of their own.
  */
-function logFrom(log: unknown): Log {
+function logFrom(log: unknown): AdjustableLog {
   if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
   const at = (level: LogLevel) => (sentence: string) => {
     if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
   }
-  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+  return adjustableLog({ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }, 'debug')
 }

@@ -3,6 +3,7 @@
 
 import { hostname } from 'node:os'
 import * as commands from '../../advice/commands.ts'
+import { type LogLevel, logLevels } from '../../base/log.ts'
 import { storeLimits } from '../../content/store/limits.ts'
 import { parseEditedJson } from '../../core/input/edited-json.ts'
 import { isLabel } from '../../core/input/names.ts'
@@ -87,6 +88,7 @@ export interface Config
   /** Bytes per second of all block traffic; 0 is no limit. */
   readonly 'limit.upload': number
   readonly 'limit.download': number
+  readonly 'log.level': LogLevel
 }
 
 export type ConfigKey = keyof Config
@@ -318,6 +320,12 @@ export const configKeys: KeyDocs = {
     explain: 'bytes per second of content that this machine receives from other peers, such as 10MB; 0 is no limit',
     show: exactSize,
     parse: transferRate,
+  },
+  'log.level': {
+    atOnce: true,
+    fallback: 'info',
+    explain: 'least severe messages that are logged: `error`, `warn`, `info` or `debug`',
+    ...oneOf(logLevels),
   },
 }
 

@@ -59,6 +59,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#deps = deps
     this.#config = config
     this.#defaultCapacity = this.#capacityOfDisks()
+    this.onSetting('log.level', (changed) => deps.setLogLevel?.(changed['log.level']))
     // Listen for changes to the disks, because the removal of a disk can finish later, in the background.
     deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
   }

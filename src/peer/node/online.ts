@@ -6,6 +6,7 @@ import type { CheckResult } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { CountingLog } from '../../base/failures.ts'
+import type { LogLevel } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { WorkerLoop } from '../../base/worker.ts'
@@ -66,6 +67,7 @@ export interface OnlineDeps extends ActivityDeps {
   clock: Clock
   random: Random
   log: CountingLog
+  setLogLevel?: ((level: LogLevel) => void) | undefined
   hubPort: HubPort
   environment: Environment
   beforeFolderRename?: BeforeFolderRename

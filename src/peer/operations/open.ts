@@ -7,7 +7,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { countingLog } from '../../base/failures.ts'
-import { type Log, silentLog } from '../../base/log.ts'
+import { type AdjustableLog, type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import { trySyncWithOneFlush } from '../../content/files/system/many-files.ts'
@@ -40,7 +40,8 @@ export interface OpenOptions extends Abortable {
   doing: string
   /** Settings that override config.json. */
   flags?: Partial<Config>
-  log?: Log
+  /** An adjustable log follows `log.level`, and keeps its own level while that is not set. */
+  log?: Log & Partial<AdjustableLog>
   /** Alerts may appear on the desktop. Default: no. */
   hasDesktop?: boolean
 }
@@ -70,7 +71,11 @@ export async function openPeer({
   const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
   scope.defer(home.guard(() => store.requireHome()))
   await finishChange({ home, store })
+
   const settings = await readSettings(home)
+  const logLevel = flags['log.level'] ?? settings['log.level']
+  if (logLevel) output.setLevel?.(logLevel)
+
   for (const [key, value] of Object.entries(settings)) {
     const warning = !Object.hasOwn(flags, key) && settingWarning(key, value)
     if (warning) log.warn(`config.json: ${warning}`)
@@ -90,7 +95,8 @@ export async function openPeer({
   // config.json.
   const local = { mdns: config.mdns, upnp: config.upnp }
   const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
-  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther }, config, scope.move())
+  const setLogLevel = output.setLevel
+  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther, setLogLevel }, config, scope.move())
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

@@ -67,6 +67,7 @@ const groups = [
       'relay.rate': 'Speed of relaying for others',
     },
   },
+  { title: 'Troubleshooting', labels: { 'log.level': 'Log level' } },
 ]
 
 /**

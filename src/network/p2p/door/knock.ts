@@ -1,6 +1,7 @@
 // The client side of the door. Opens a channel to one service of a peer, without a running `Host` or any cluster key.
 
 import type { Connection, MultiaddrConnection, Upgrader } from '@libp2p/interface'
+import { defaultLogger } from '@libp2p/logger'
 import * as multistream from '@libp2p/multistream-select'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -24,7 +25,7 @@ import { isWebSocket } from '../websocket/address.ts'
 import { dialWebSocket } from '../websocket/connection.ts'
 import { askToForward, forwardService } from './forward.ts'
 import { doorLimits } from './limits.ts'
-import { openSession, silentLogger } from './session.ts'
+import { openSession } from './session.ts'
 import { Tunnel } from './tunnel.ts'
 
 export interface KnockOptions extends Abortable {
@@ -101,7 +102,7 @@ type Socket = MultiaddrConnection & { end(): void }
 async function dial(address: Multiaddr, signal: AbortSignal): Promise<Socket> {
   if (isWebSocket(address)) return await dialWebSocket(address, signal)
   const upgrader = { upgradeOutbound: async (socket: MultiaddrConnection) => socket } as unknown as Upgrader
-  const socket: Connection = await tcp()({ logger: silentLogger }).dial(address, { upgrader, signal })
+  const socket: Connection = await tcp()({ logger: defaultLogger() }).dial(address, { upgrader, signal })
   const plain = gatherReads(coalesceWrites(socket as unknown as MultiaddrConnection))
   return Object.assign(plain, { end: () => void socketOf(plain).end() })
 }

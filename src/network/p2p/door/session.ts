@@ -1,7 +1,8 @@
 // The layers of a door connection, shared by both ends: a greeting in each direction, Noise without a cluster key, and
 // yamux with a single stream for flow control and half-closing. The service is selected on that stream with
 // multistream-select.
-import type { ComponentLogger, Logger, MultiaddrConnection, StreamMuxer } from '@libp2p/interface'
+import type { MultiaddrConnection, StreamMuxer } from '@libp2p/interface'
+import { defaultLogger } from '@libp2p/logger'
 import type { NoiseComponents } from '@libp2p/noise'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { byteStream } from '@libp2p/utils'
@@ -21,10 +22,6 @@ import { remotePeerOf } from '../peer-id.ts'
  */
 export const greeting: Uint8Array = Buffer.from('\x10/potluck/door/1\n', 'latin1')
 
-const ignore = () => {}
-const silent: Logger = Object.assign(() => {}, { error: ignore, trace: ignore, enabled: false, newScope: () => silent })
-export const silentLogger: ComponentLogger = { forComponent: () => silent }
-
 export interface Session {
   /** The remote peer, as authenticated by Noise. */
   peer: PeerId
@@ -41,7 +38,7 @@ export async function openSession(
   await exchangeGreetings(socket, signal)
   const privateKey = privateKeyOf(identity)
   // Noise needs the upgrader only to negotiate a multiplexer, which is fixed here.
-  const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: silentLogger }
+  const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger() }
   const noise = leanNoise({ prologueBytes: greeting })(components as unknown as NoiseComponents)
   const options = { signal, skipStreamMuxerNegotiation: true }
   const secured = await (socket.direction === 'inbound'

@@ -2,11 +2,11 @@
 // another peer's door. The visitor and that peer run their own Noise handshake inside the channel, so the member passes
 // on only ciphertext.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
+import { logger } from '@libp2p/logger'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { Channel } from '../../../core/ports.ts'
-import { silentLogger } from './session.ts'
 
 export class Tunnel extends AbstractMultiaddrConnection {
   readonly #channel: Channel
@@ -14,7 +14,7 @@ export class Tunnel extends AbstractMultiaddrConnection {
 
   constructor(channel: Channel, direction: MessageStreamDirection) {
     const remoteAddr = multiaddr(`/p2p/${channel.peer}/p2p-circuit`)
-    super({ remoteAddr, direction, log: silentLogger.forComponent('tunnel') })
+    super({ remoteAddr, direction, log: logger('libp2p:tunnel:connection') })
     this.#channel = channel
     this.#read().catch((error) => this.abort(error))
   }

@@ -1,11 +1,11 @@
 // Wraps a hyperdht stream as a connection, so that the door and libp2p treat it like a TCP socket. hyperdht's own
 // encryption proves nothing to potluck: potluck's own Noise handshake runs inside the stream.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
+import { logger } from '@libp2p/logger'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { abortable } from '../../../base/abort.ts'
-import { silentLogger } from '../door/session.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits } from '../limits.ts'
 import type { DhtStream } from './hyperdht.ts'
@@ -14,7 +14,7 @@ export class RendezvousConnection extends AbstractMultiaddrConnection {
   readonly #stream: DhtStream
 
   constructor(stream: DhtStream, remoteAddr: Multiaddr, direction: MessageStreamDirection) {
-    const log = silentLogger.forComponent('rendezvous')
+    const log = logger('libp2p:rendezvous:connection')
     super({ remoteAddr, direction, log, maxMessageSize: networkLimits.socketWriteBytesMax })
     this.#stream = stream
     stream.on('data', (bytes) => this.onData(bytes))

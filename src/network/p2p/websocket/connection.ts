@@ -1,12 +1,12 @@
 // Wraps a WebSocket as a connection, so that the door and libp2p treat it like a TCP socket. TLS proves nothing to
 // potluck: the Noise handshake runs inside it.
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
+import { logger } from '@libp2p/logger'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { WebSocket } from 'ws'
 import { abortable } from '../../../base/abort.ts'
-import { silentLogger } from '../door/session.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits } from '../limits.ts'
 import { webSocketEndpoint } from './address.ts'
@@ -24,7 +24,7 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
   readonly #socket: WebSocket
 
   constructor(socket: WebSocket, remoteAddr: Multiaddr, direction: MessageStreamDirection) {
-    super({ remoteAddr, direction, log: silentLogger.forComponent('websocket'), maxMessageSize: sentMessageBytesMax })
+    super({ remoteAddr, direction, log: logger('libp2p:websockets:connection'), maxMessageSize: sentMessageBytesMax })
     this.#socket = socket
     socket.on('message', (bytes: Buffer) => this.onData(bytes))
     // Skip the pong if the buffer is full, or a client that pings without reading could grow it without limit.
