@@ -38,11 +38,24 @@ export function logged(log: CountingLog, task: string, signal?: AbortSignal): (e
   }
 }
 
+/** Like `logged`, but passes a cancellation by `signal` on to the caller. */
+export function loggedUnlessAborted(
+  log: CountingLog,
+  task: string,
+  signal: AbortSignal | undefined,
+): (error: unknown) => undefined {
+  return (error) => {
+    logged(log, task, signal)(error)
+    signal?.throwIfAborted()
+  }
+}
+
 const diskCodes = new Set(['STORE_FULL', 'STORE_FAILED', 'CATALOG_DAMAGED', 'EIO', 'ENOSPC', 'EDQUOT', 'EROFS'])
 
 /** True only for the disks of this machine: the errors of other members arrive as CALL_REFUSED. */
 function isDiskFailure(error: unknown): boolean {
-  return diskCodes.has(codeOf(error) ?? '')
+  if (!(error instanceof Error) || codeOf(error) === 'CALL_REFUSED') return false
+  return [error, error.cause].some((one) => diskCodes.has(codeOf(one) ?? ''))
 }
 
 function isCancellation(error: unknown): boolean {
@@ -93,3 +106,15 @@ export function abandoned(): undefined {}
 
 /** The promise is a wait that rejects only when it is cancelled. */
 export function waitCancelled(): undefined {}
+
+/** A shortcut or a cache has failed. The ordinary way follows, and reports its own errors. */
+export function useFallback(): undefined {}
+
+/**
+ * An unreadable block counts as missing, so it is fetched, rebuilt or not relied on. Never use this where a missing
+ * block allows a deletion.
+ */
+export function missingBlock(): undefined {}
+
+/** A cleanup has failed after an earlier error, which is the one that the caller receives. */
+export function keepFirstError(): undefined {}

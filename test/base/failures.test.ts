@@ -56,6 +56,15 @@ test('cancellation is no failure, but a disk that fails during the shutdown is',
   assert.deepEqual(lines, ['warn: cannot copy: disk full'])
 })
 
+test('a wrapped error of a local disk is a warning, and the full disk of another member is not', () => {
+  const { lines, log } = setUp()
+
+  for (const code of ['DISK_FULL', 'CALL_REFUSED'])
+    logged(log, 'copy')(Object.assign(new Error(code, { cause: full }), { code }))
+
+  assert.match(lines.join(), /^warn: .*DISK_FULL,debug: .*CALL_REFUSED/)
+})
+
 test('peers that share a log count separately', () => {
   const { clock, plain, log } = setUp()
 

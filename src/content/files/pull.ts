@@ -1,6 +1,7 @@
 // Reads a caller's byte stream piece by piece, with cancellation. With `for await`, a source that never answers would
 // keep a cancelled operation waiting.
 import { type Abortable, abortable } from '../../base/abort.ts'
+import { abandoned } from '../../base/failures.ts'
 
 export class Source {
   readonly #iterator: AsyncIterator<Uint8Array>
@@ -17,7 +18,7 @@ export class Source {
 
   /** Closes the source's iterator. The result is not awaited, because a source that hangs would never return it. */
   release(): void {
-    Promise.resolve(this.#iterator.return?.()).catch(() => {})
+    Promise.resolve(this.#iterator.return?.()).catch(abandoned)
   }
 }
 

@@ -4,6 +4,7 @@
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
@@ -79,8 +80,11 @@ export class KeptCopies extends WakeableWorker {
       this.#passes = 0
       // Wait a moment, because one lost block is often followed by more.
       this.#dueMs = Math.min(this.#dueMs ?? Number.POSITIVE_INFINITY, clock.monotonicMs() + times.recheckAfterMs)
-      // Ignore a failed write: an unwritable disk must not prevent a repair onto another disk.
-      if (!table.get(doubtRow)) await table.write([{ put: doubtRow, value: Uint8Array.of(1) }]).catch(() => {})
+      // Continue after a failed write: an unwritable disk must not prevent a repair onto another disk.
+      if (!table.get(doubtRow))
+        await table
+          .write([{ put: doubtRow, value: Uint8Array.of(1) }])
+          .catch(logged(this.#deps.log, 'record that copies need a repair'))
     }
     if (this.#dueMs !== undefined && clock.monotonicMs() >= this.#dueMs) await this.#repairAll(signal)
     return {

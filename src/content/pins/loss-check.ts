@@ -4,6 +4,7 @@
 
 import { Breaks } from '../../base/breaks.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { hasAllBlocks } from '../../core/walk.ts'
 import type { Context } from './context.ts'
 import { readManifest } from './groups/manifest.ts'
@@ -72,7 +73,7 @@ export class LossCheck implements AsyncDisposable {
     const { store } = this.#deps
     if (!pin.group) return !isHeld || (await hasAllBlocks({ ...this.#deps, readable: store }, cid, { signal }))
     if (!verified) return true
-    const contents = await readManifest(store, verified, { signal }).catch(() => undefined)
+    const contents = await readManifest(store, verified, { signal }).catch(missingBlock)
     return contents?.live.every(({ cid }) => store.has(cid)) === true
   }
 }

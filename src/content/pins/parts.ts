@@ -2,6 +2,7 @@
 // pins.ts offers them to the rest of the program.
 
 import type { CID } from 'multiformats/cid'
+import { logged } from '../../base/failures.ts'
 import type { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
@@ -68,8 +69,11 @@ export async function openParts(
   const custody = await Custody.open({ rights, table, named, store, clock })
   const { lockTable = prefixed(table, 'locks/') } = deps
   const lockMaxMs = options.lockMaxMs ?? times.lockForeverMs
-  const locks: Locks = await Locks.open({ table: lockTable, named, store, clock, passed: () => passed }, lockMaxMs)
-  const holdings = await Holdings.open({ table, roots, named, self, custody, locks })
+  const locks: Locks = await Locks.open(
+    { table: lockTable, named, store, clock, passed: () => passed, log: deps.log },
+    lockMaxMs,
+  )
+  const holdings = await Holdings.open({ table, roots, named, self, custody, locks, log: deps.log })
   const room = new HolderSpace(
     { store, holdings, custody, locks, diskFreeBytes, storedBytes: deps.storedBytes, onReleased },
     options,
@@ -85,8 +89,8 @@ export async function openParts(
   const upgrades = new Upgrades({ ...deps, presence, peers })
   const passed = new ProvenTime({ ...deps, time, presence, peers })
   // A disk that is full or failing must not keep the peer from stopping.
-  scope.defer(() => passed.store().catch(() => {}))
-  scope.defer(() => custody.journal.storePresence().catch(() => {}))
+  scope.defer(() => passed.store().catch(logged(deps.log, 'store the elapsed time')))
+  scope.defer(() => custody.journal.storePresence().catch(logged(deps.log, 'store the custody journal')))
   const cluster = { self, time, passed, presence, peers, upgrades, rights }
   const storage = { readable, onReleased, holdings, room, custody, locks, named, trashMs }
   const common = { ...deps, ...cluster, ...storage, copyLog: deps.copyLog ?? noLog, fullAudits: new Turns() }

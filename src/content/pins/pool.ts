@@ -3,6 +3,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { type Block, keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
@@ -153,7 +154,7 @@ export class Pool {
 
   /** The label of the last live block in an encrypted manifest. Undefined if the manifest cannot be read locally. */
   async lastLabel(manifest: CID, options: Abortable): Promise<Uint8Array | undefined> {
-    const contents = await readManifest(this.#deps.readable, manifest, options).catch(() => undefined)
+    const contents = await readManifest(this.#deps.readable, manifest, options).catch(missingBlock)
     return contents?.live.at(-1)?.label
   }
 
@@ -176,7 +177,7 @@ export class Pool {
     const all = [...(await groups.list(id, options)).values()]
     let hasGaps = false
     for (const pin of all.filter(isWanted)) {
-      const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(() => undefined)
+      const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(missingBlock)
       options.signal?.throwIfAborted()
       await confirm?.(contents?.live.map(({ cid }) => cid) ?? [])
       for (const { label } of contents?.live ?? []) keyIds.add((label && keyIdIn(label)) ?? '')
@@ -211,7 +212,9 @@ export class Pool {
           if ((await groups.probe([cid], options)).absent.length > 0) throw error
           return await session.get(cid, options)
         })
-      const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+      const contents = await readManifest({ get }, root, options).catch(
+        loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal),
+      )
       const last = staged.some((one) => one.equals(root)) ? undefined : contents?.live.at(-1)?.cid
       const all = [...(contents?.live ?? []), ...(contents?.retired ?? [])].map(({ cid }) => cid)
       const blocks = all.filter((cid) => !sent.has(cid) || cid === last)
@@ -244,7 +247,9 @@ export class Pool {
     sent: BlockIndex = new BlockIndex(this.#deps.random),
   ): Promise<void> {
     const pass = async (cid: CID, lockedMs?: number): Promise<void> => {
-      const block = await this.#deps.readable.get(cid, options).catch(() => void options.signal?.throwIfAborted())
+      const block = await this.#deps.readable
+        .get(cid, options)
+        .catch(loggedUnlessAborted(this.#deps.log, 'read a locked block', options.signal))
       sent.set(cid)
       if (block) await take(block.bytes, false, lockedMs)
     }
@@ -265,7 +270,7 @@ export async function hasAllListed(manifest: CID, blocks: ReadonlyMap<string, Bl
   const reader = {
     get: async (cid: CID) => blocks.get(keyOfBlock(cid)) ?? Promise.reject(new Error('the block was not supplied')),
   }
-  const contents = await readManifest(reader, manifest).catch(() => undefined)
+  const contents = await readManifest(reader, manifest).catch(missingBlock)
   return contents?.live.every(({ cid }) => blocks.has(keyOfBlock(cid))) === true
 }
 

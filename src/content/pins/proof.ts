@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { missingBlock } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { type Block, codecs, sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -201,7 +202,7 @@ async function* blocksHere(
     const cid = open[at]!
     open[at] = open.at(-1)!
     open.pop()
-    const block = await store.get(cid, { signal }).catch(() => undefined)
+    const block = await store.get(cid, { signal }).catch(missingBlock)
     signal?.throwIfAborted()
     if (!block) continue
     blocks.push(block)

@@ -140,6 +140,7 @@ export class HolderSpace {
   }
 
   async diskFreeBytes(): Promise<number> {
+    // Without a measurement no limit applies, and the write itself fails on a full disk.
     return (await this.#deps.diskFreeBytes?.().catch(() => undefined)) ?? Number.POSITIVE_INFINITY
   }
 

@@ -5,6 +5,7 @@
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
@@ -21,7 +22,10 @@ export const poolLevel = levels.form4
 /** The key prefix of a member's level record, and of the local row that caches it. */
 const prefix = 'level/'
 
-type UpgradesDeps = Pick<PinsDeps, 'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights'> & {
+type UpgradesDeps = Pick<
+  PinsDeps,
+  'membership' | 'records' | 'table' | 'readableTable' | 'clock' | 'rights' | 'log'
+> & {
   presence: Presence
   peers: PinClient
 }
@@ -194,7 +198,7 @@ export class Upgrades extends WakeableWorker {
     const { peers, presence, records, table, clock } = this.#deps
     const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
       withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
-        () => undefined,
+        logged(this.#deps.log, 'ask a member for its version', signal),
       )
     const answer = presence.seesPeer(peer)
       ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))

@@ -5,6 +5,8 @@
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Abortable } from '../../base/abort.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { codecs, isSealed } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
@@ -19,13 +21,15 @@ export interface Alias {
 const keyIdBytes = 12
 
 export class Aliases {
+  readonly #log: Log
   readonly #table: Table
   readonly #pause: () => Promise<void>
   /** Aliases that have been added but not yet written to the table. */
   readonly #waiting = new Map<string, Alias>()
   #writing: Promise<void> | undefined
 
-  constructor(table: Table, pause: () => Promise<void>) {
+  constructor(table: Table, pause: () => Promise<void>, log: Log) {
+    this.#log = log
     this.#pause = pause
     this.#table = table
   }
@@ -42,7 +46,8 @@ export class Aliases {
     if (this.get(sealed)?.hidden.equals(alias.hidden)) return
     this.#waiting.set(rowOf(sealed), alias)
     // A flush copies all pending keys, so starting one for every alias of a backlog would take quadratic time.
-    if (this.#waiting.size >= limits.tableBatchMax && !this.#writing) this.flush().catch(() => {})
+    if (this.#waiting.size >= limits.tableBatchMax && !this.#writing)
+      this.flush().catch(logged(this.#log, 'store the names of encrypted blocks'))
   }
 
   /** Writes the pending aliases. They are durable with the next commit, and so before any root that needs them. */

@@ -13,6 +13,7 @@ import { chmod, copyFile, lstat, mkdir, open, readdir, rename, rm } from 'node:f
 import { dirname, join } from 'node:path'
 import { boundedCalls, type DiskCalls, onDisk, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
+import { useFallback } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
@@ -155,7 +156,7 @@ export class DiskFiles implements BlockFiles {
   }
 
   async clone(path: string): Promise<Clone | undefined> {
-    const disk = (await onDisk(path, () => lstat(path)).catch(() => undefined))?.dev
+    const disk = (await onDisk(path, () => lstat(path)).catch(useFallback))?.dev
     if (disk === undefined || this.#uncloneableDevices.has(disk)) return undefined
     return await this.#calls(() => this.#clone(path, disk))
   }
@@ -175,6 +176,7 @@ export class DiskFiles implements BlockFiles {
     } catch (error) {
       // On any error the caller falls back to an ordinary copy, which either succeeds or reports the cause.
       if (cannotClone.includes(codeOf(error) ?? '')) this.#uncloneableDevices.add(disk)
+      // A file that stays is an orphan, which a later collection removes.
       await rm(to, { force: true }).catch(() => {})
       this.#underway.delete(fileId)
       return undefined

@@ -165,6 +165,7 @@ export class Catalog implements AsyncDisposable {
   }
 
   static async exists(directory: string): Promise<boolean> {
+    // If the file cannot be examined, opening the catalog reports why.
     return Boolean((await stat(join(directory, 'catalog', 'data.mdb')).catch(() => undefined))?.size)
   }
 
@@ -295,9 +296,11 @@ export class Catalog implements AsyncDisposable {
     this.onDeferred()
   }
 
+  onDrainFailure = (_error: unknown): void => {}
+
   /** Commits the deferred changes. If that fails, they wait for the next commit. */
   async drain(): Promise<void> {
-    if (this.#queue.length > 0) await this.changeTables(() => {}).catch(() => {})
+    if (this.#queue.length > 0) await this.changeTables(() => {}).catch(this.onDrainFailure)
   }
 
   async #commit<T>(transaction: () => Promise<T>, onFailure?: () => void): Promise<T> {

@@ -1,6 +1,7 @@
 // Flushes the drive's cache after a database commit, which LMDB does not do on macOS. There, Node.js implements `fsync`
 // with F_FULLFSYNC, which empties that cache.
 import fs from 'node:fs/promises'
+import { handledElsewhere } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 
 /** The returned function resolves after a flush that began after the call. Calls that wait for the same flush share it. */
@@ -13,7 +14,7 @@ export function commitFlusher(path: string): () => Promise<void> {
       await using file = await whenFree(() => fs.open(path, 'r+'))
       await file.sync()
     })
-    previous = next.catch(() => {})
+    previous = next.catch(handledElsewhere)
     return next
   }
 }

@@ -34,8 +34,8 @@ export async function diskSpace(directory: string): Promise<DiskSpace> {
   return spaceOf(await statfs(directory))
 }
 
-/** False if either path cannot be examined. */
 export async function isSameDisk(one: string, other: string): Promise<boolean> {
+  // A path that cannot be examined, as on a missing disk, shares no space with the other.
   const both = await Promise.all([stat(one), stat(other)]).catch(() => undefined)
   return both !== undefined && both[0].dev === both[1].dev
 }

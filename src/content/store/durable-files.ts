@@ -10,6 +10,7 @@
 import { constants, type FileHandle, open, rm } from 'node:fs/promises'
 import { type DiskCalls, unbounded } from '../../base/disk-calls.ts'
 import { codeOf } from '../../base/errors.ts'
+import { keepFirstError } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { platform } from '../../base/platform.ts'
@@ -113,7 +114,7 @@ async function create(path: string, flags: number, fill: (file: FileHandle) => P
     await fill(file)
   } catch (error) {
     // Some file systems make the file before they refuse to open it for direct writes.
-    if (made || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(() => {})
+    if (made || codeOf(error) === 'EINVAL') await rm(path, { force: true }).catch(keepFirstError)
     throw error
   }
 }

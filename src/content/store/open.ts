@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { handledElsewhere, logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
@@ -110,6 +111,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   readonly #files: SpreadFiles
   readonly #passing: PassingReader
   readonly #linksOf: LinksOf
+  readonly #log: Log
   readonly #leases = new Set<StoreLease>()
   readonly #endLease = (lease: StoreLease): void => void this.#leases.delete(lease)
   readonly #garbage: GarbageEstimate
@@ -127,10 +129,13 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     catalog: Catalog,
     homeFiles: BlockFiles,
   ) {
+    const { clock, log } = deps
+    this.#log = log
     this.#catalog = catalog
+    catalog.onDrainFailure = logged(log, 'commit deferred changes to the catalog')
     catalog.onDeferred = () => {
       this.#cancelDrain?.()
-      this.#cancelDrain = deps.clock.timer(storeTimes.deferredMs, () => void catalog.drain())
+      this.#cancelDrain = clock.timer(storeTimes.deferredMs, () => void catalog.drain())
     }
     this.disks = new Disks({ ...deps, catalog }, homeFiles)
     this.disks.outages.add(() => this.#reportLost())
@@ -138,14 +143,14 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.#files = files
     const parts = { catalog, files, disks: this.disks, reader: this, signal: this.#closing.signal }
     this.diskChanges = new DiskChanges({ ...deps, ...parts, alone: (work) => this.#alone(work) })
-    this.#passing = new PassingReader({ catalog, files, clock: deps.clock })
+    this.#passing = new PassingReader({ catalog, files, clock })
     this.#linksOf = deps.linksOf
-    this.cache = new Cache({ catalog, clock: deps.clock, collect: () => this.gc({ signal: this.#closing.signal }) })
-    this.aliases = new Aliases(this.table('aliases'), () => catalog.pause())
+    this.cache = new Cache({ catalog, clock, log, collect: () => this.gc({ signal: this.#closing.signal }) })
+    this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
     this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
     this.#garbage = new GarbageEstimate(catalog)
-    this.pins = new GcRoots({ catalog, clock: deps.clock })
-    this.references = new StoreReferences({ catalog, clock: deps.clock, userFiles: deps.userFiles ?? diskUserFiles })
+    this.pins = new GcRoots({ catalog, clock })
+    this.references = new StoreReferences({ catalog, clock, userFiles: deps.userFiles ?? diskUserFiles })
     this.readable = new ReadableBlocks({ store: this, catalog, references: this.references, memory: files.memory })
   }
 
@@ -251,7 +256,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     if (!this.#leases.has(leased)) throw new Error('cannot create a block writer: its lease has ended')
     const onCloned = () => this.#tidySoon()
     const deps = { catalog: this.#catalog, files: this.#files, reader: this, references: this.references }
-    const writer = new StoreWriter({ ...deps, leased, onCloned })
+    const writer = new StoreWriter({ ...deps, leased, log: this.#log, onCloned })
     return leased.isCache ? this.cache.writer(writer, leased) : writer
   }
 
@@ -283,14 +288,14 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     return this.#leases.values().find(({ isCache }) => !isCache)?.generation
   }
 
-  /** Tidies clones in the background. Errors are ignored, because the next run handles the remaining clones. */
+  /** Tidies clones in the background. After a failure, the next run handles the remaining clones. */
   #tidySoon(): void {
     if (this.#catalog.clones.thinned().length === 0) return
     this.#tidying ??= this.#alone(async () => {
       this.#tidying = undefined
       const { signal } = this.#closing
       await tidyClones({ catalog: this.#catalog, files: this.#files, reader: this, linksOf: this.#linksOf }, { signal })
-    }).catch(() => {})
+    }).catch(logged(this.#log, 'tidy cloned files', this.#closing.signal))
   }
 
   /** Reads every block again and compares it with its hash. */
@@ -303,7 +308,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
   // Serializes maintenance, so that a file which a collection is deleting is not adopted as an orphan.
   #alone<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#collecting.then(work)
-    this.#collecting = done.catch(() => {})
+    this.#collecting = done.catch(handledElsewhere)
     return done
   }
 
@@ -431,7 +436,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     const failed = unreadable.filter(({ key, entry }) => isSameCopy(this.#catalog.entry(key), entry))
     if (failed.length > 0) this.onDamage(failed.length)
     const deps = { catalog: this.#catalog, files: this.#files, references: this.references }
-    return discard({ ...deps, onLost: (cid) => this.#reportLost(cid) }, failed)
+    return discard({ ...deps, log: this.#log, onLost: (cid) => this.#reportLost(cid) }, failed)
   }
 
   #reportLost(cid?: CID): void {

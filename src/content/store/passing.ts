@@ -7,6 +7,7 @@
 import type { CID } from 'multiformats/cid'
 import { textOf } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
+import { useFallback } from '../../base/failures.ts'
 import { Lru } from '../../base/lru.ts'
 import { Block, codecs, type LentMemory } from '../../core/block.ts'
 import type { Passing } from '../../core/ports.ts'
@@ -63,7 +64,7 @@ export class PassingReader {
     if (!memory) return undefined
     const [name, offset] =
       entry.kind === 'cloned' ? [cloneName(entry.fileId), entry.offset] : [{ key, fileId: entry.fileId }, 0]
-    const changedMs = await this.#files.readInto(memory.bytes, name, offset).catch(() => undefined)
+    const changedMs = await this.#files.readInto(memory.bytes, name, offset).catch(useFallback)
     if (changedMs) return { memory, place: `${textOf(key)}${entry.fileId}${offset}`, changedMs }
     memory.release()
     return undefined

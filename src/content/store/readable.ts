@@ -3,6 +3,7 @@
 // files can change.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { useFallback } from '../../base/failures.ts'
 import { type Block, type LentMemory, requireKnownHash } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Lease, LeaseOptions, Passing } from '../../core/ports.ts'
 import type { BlockMemory } from './block-memory.ts'
@@ -50,7 +51,7 @@ export class ReadableBlocks implements BlockStore {
     if (!store.isReference(cid)) return await store.lendUnverified(cid)
     const sizeBytes = this.sizeOf(cid)
     const memory = sizeBytes === undefined ? undefined : this.#deps.memory.lend(sizeBytes)
-    if (!memory || (await references.read(cid, memory).catch(() => undefined))) return memory
+    if (!memory || (await references.read(cid, memory).catch(useFallback))) return memory
     memory.release()
     return undefined
   }

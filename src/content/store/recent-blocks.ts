@@ -3,7 +3,9 @@
 // block that a root or a lease needs.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
+import type { Log } from '../../base/log.ts'
 import { codecs } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
@@ -16,6 +18,7 @@ import { CatalogTable } from './table.ts'
 export interface RecentBlocksDeps {
   catalog: Catalog
   clock: Clock
+  log: Log
   collect: () => Promise<unknown>
 }
 
@@ -78,7 +81,10 @@ export class RecentBlocks {
   async admit(cid: CID, sizeBytes: number): Promise<boolean> {
     const atMs = this.#deps.clock.monotonicMs()
     if (!this.#measured || atMs - this.#measured.atMs >= times.spaceKnownMs)
-      this.#measured = { atMs, done: this.space?.().then(this.adapt, () => {}) }
+      this.#measured = {
+        atMs,
+        done: this.space?.().then(this.adapt, logged(this.#deps.log, 'measure the free disk space')),
+      }
     await this.#measured.done
     if (costOf(sizeBytes) > this.bytesMax) return false
     if (!this.#fits(sizeBytes, storeLimits.evictFromPart)) this.#evict()
@@ -130,7 +136,8 @@ export class RecentBlocks {
       return use ? { put: row, value: encode(use) } : { delete: row }
     })
     this.#unsaved.clear()
-    if (operations.length > 0) await this.#table.write(operations).catch(() => {})
+    if (operations.length > 0)
+      await this.#table.write(operations).catch(logged(this.#deps.log, 'store the index of the cache'))
   }
 
   #evict(): void {

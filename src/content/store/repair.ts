@@ -2,6 +2,8 @@
 // old entry in one transaction, so the block never counts as lost. Otherwise its loss is recorded.
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { codecs } from '../../core/block.ts'
 import type { Listed } from './catalog.ts'
 import { isSameCopy } from './entry.ts'
@@ -9,6 +11,7 @@ import type { StoreReferences } from './references.ts'
 import { type RewriteDeps, rewrite } from './rewrite.ts'
 
 interface RepairDeps extends RewriteDeps {
+  log: Log
   references: StoreReferences
   onLost: (cid: CID) => void
 }
@@ -38,7 +41,8 @@ async function repair(deps: RepairDeps, listed: Listed): Promise<boolean> {
   try {
     const block = await deps.references.read(CID.createV1(codecs.raw, Digest.decode(listed.key)))
     return block !== undefined && (await rewrite(deps, [{ ...listed, bytes: block.bytes }])).length > 0
-  } catch {
+  } catch (error) {
+    logged(deps.log, 'repair a block from a local file')(error)
     // The caller records the loss, and the block is fetched like any other.
     return false
   }

@@ -61,7 +61,7 @@ export async function rewrite({ catalog, files }: RewriteDeps, copies: readonly 
     const kept = new Set(replaced)
     const unneeded = [...own].flatMap(([copy, name]) => (kept.has(copy) ? [] : [name]))
     const empty = packsOf(packed).filter(({ fileId }) => !catalog.clones.has(fileId))
-    await files.remove([...unneeded, ...empty]).catch(() => {})
+    await files.removeUnused([...unneeded, ...empty])
     files.settle([...own.values(), ...packsOf(packed)])
   }
 }

@@ -34,6 +34,7 @@ export const diskUserFiles: UserFiles = {
   mtimeMs: (path) =>
     onDisk(path, () => stat(path)).then(
       (stats) => (stats.isFile() ? stats.mtimeMs : undefined),
+      // A file that cannot be examined supplies no blocks either. Its row expires only if that lasts.
       () => undefined,
     ),
 }

@@ -10,6 +10,8 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { textOf } from '../../base/bytes.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { type Block, impliedBytes, type LentMemory } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { BlockReference, BlockStore, BlockWriter, Clone, CloneRange, PreparedRows } from '../../core/ports.ts'
@@ -43,6 +45,7 @@ export interface WriterDeps {
   catalog: Catalog
   files: SpreadFiles
   reader: Reader
+  log: Log
   references: Pick<StoreReferences, 'record' | 'removeOutdated'>
   /**
    * The writer's lease. With `isHeld`, written and touched blocks count as held for the cluster, and the writer adds to
@@ -55,6 +58,7 @@ export interface WriterDeps {
 
 export class StoreWriter implements BlockWriter {
   readonly #catalog: Catalog
+  readonly #log: Log
   readonly #files: SpreadFiles
   readonly #reader: Reader
   readonly #references: WriterDeps['references']
@@ -84,7 +88,8 @@ export class StoreWriter implements BlockWriter {
   #failure: Error | undefined
   #onProgress = Promise.withResolvers<void>()
 
-  constructor({ catalog, files, reader, references, leased, onCloned }: WriterDeps) {
+  constructor({ catalog, files, reader, references, leased, log, onCloned }: WriterDeps) {
+    this.#log = log
     this.#catalog = catalog
     this.#files = files
     this.#reader = reader
@@ -190,11 +195,12 @@ export class StoreWriter implements BlockWriter {
     this.#commit()
     await this.#commits
     // If this fails, an outdated location is removed when it is next read.
-    await this.#references.removeOutdated(this.#changedPaths).catch(() => {})
+    await this.#references
+      .removeOutdated(this.#changedPaths)
+      .catch(logged(this.#log, 'remove outdated block locations'))
     if (this.#clones.length === 0) return
-    // Delete unused clones. If that fails, they are orphans, which a later collection handles.
     const isEmpty = ({ fileId }: FileName) => !this.#catalog.clones.has(fileId)
-    await this.#files.remove(this.#clones.filter(isEmpty)).catch(() => {})
+    await this.#files.removeUnused(this.#clones.filter(isEmpty))
     this.#files.settle(this.#clones)
     this.#onCloned?.()
   }
@@ -342,10 +348,9 @@ export class StoreWriter implements BlockWriter {
       }
       this.#underwayBytes -= batchBytes
       this.#underwayBlocks -= batch.length + locations.length
-      // A file that cannot be deleted here is an orphan, which a later collection removes.
       const packs = packsOf(packed)
       const empty = packs.filter(({ fileId }) => !this.#catalog.clones.has(fileId))
-      await this.#files.remove([...unneeded, ...empty]).catch(() => {})
+      await this.#files.removeUnused([...unneeded, ...empty])
       this.#files.settle([...files, ...packs])
       for (const pending of batch) {
         const name = textOf(pending.key)

@@ -3,6 +3,7 @@
 // wherever WebAssembly is unavailable. The JavaScript version is about six times slower.
 import type { blake2b } from '@noble/hashes/blake2.js'
 import type { blake3 } from '@noble/hashes/blake3.js'
+import { useFallback } from '../../base/failures.ts'
 
 export type BlakeName = 'blake2b-256' | 'blake3'
 type BlakeHashers = Record<BlakeName, (bytes: Uint8Array) => Uint8Array>
@@ -18,7 +19,7 @@ export function blake(name: BlakeName, bytes: Uint8Array): Uint8Array {
       .then(async ({ wasmHashers }) => {
         hashers = await wasmHashers()
       })
-      .catch(() => {})
+      .catch(useFallback)
   }
   return hashers[name](bytes)
 }

@@ -1,6 +1,7 @@
 // Finding out which release a member runs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLog } from '../../../src/base/log.ts'
 import { poolLevel, Upgrades } from '../../../src/content/pins/upgrades.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryTable } from '../../twins/table.ts'
@@ -10,6 +11,7 @@ function besideMember(refusals, level = poolLevel) {
   const clock = new VirtualClock()
   const ask = async () => (refusals-- > 0 ? Promise.reject(new Error('not proven yet')) : { level })
   const upgrades = new Upgrades({
+    log: silentLog,
     membership: { self: 'a', members: () => [{ peer: 'b', state: 'joined', incarnation: 1 }] },
     presence: { seesPeer: () => true },
     peers: { ask },
@@ -38,6 +40,7 @@ test('long names wait for every member that reads folders, which is asked once f
   const members = ['b', 'friend'].map((peer) => ({ peer, state: 'joined', incarnation: 1, level: 4 }))
   let asked = 0
   const upgrades = new Upgrades({
+    log: silentLog,
     membership: { self: 'a', members: () => members },
     presence: { seesPeer: () => true },
     peers: { ask: async (peer) => ++asked && members.find((member) => member.peer === peer) },

@@ -2,6 +2,7 @@
 // one operation share. A file that changes while it is read is rejected, because the result would mix two versions.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { abandoned, handledElsewhere } from '../../../base/failures.ts'
 import { Slots } from '../../../base/slots.ts'
 import { Block, type LentMemory } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -246,7 +247,7 @@ async function* chunksOf(run: AddRun, descriptor: number, path: string, sizeByte
     const giveBack = run.bytesInFlight.take(length)
     const memory = giveBack.then(() => run.lend(length))
     const bytes = memory.then((lent) => readAt(descriptor, path, offset, length, lent?.bytes))
-    bytes.catch(() => {})
+    bytes.catch(handledElsewhere)
     pending.push({ bytes, memory, giveBack })
   }
   const releaseChunk = async ({ memory, giveBack }: Pending) => {
@@ -266,7 +267,7 @@ async function* chunksOf(run: AddRun, descriptor: number, path: string, sizeByte
   } finally {
     // Wait for the reads in flight, because the caller closes the descriptor next.
     for (const each of pending) {
-      await each.bytes.catch(() => {})
+      await each.bytes.catch(abandoned)
       await releaseChunk(each)
     }
   }

@@ -41,6 +41,7 @@ export class Total implements AsyncDisposable {
   }
 
   async #count(): Promise<void> {
+    // The total only serves the progress bar.
     this.#bytes = await bytesBelow(this.#root, this.#isLeftOut, this.#stop.controller).catch(() => undefined)
   }
 }

@@ -4,6 +4,7 @@ import type { TarHeader } from 'modern-tar'
 import type { CID } from 'multiformats/cid'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import type { Abortable } from '../../../base/abort.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import type { Block } from '../../../core/block.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { attributesOf, unixfsOf } from '../unixfs/unixfs.ts'
@@ -39,7 +40,7 @@ export async function* tarOf(
   const output = new ArchiveOutput()
   const collected = collect(readable, output)
   // A packing error can be ignored here, because the packer call that causes it also throws it.
-  collected.catch(() => {})
+  collected.catch(handledElsewhere)
   for await (const { content, ...header } of entriesOf(reader, root, name, options)) {
     const body = controller.add({ mtime: new Date(0), ...header, pax: paxOf(header) }).getWriter()
     for await (const chunk of content ?? []) {

@@ -4,6 +4,7 @@
 // the walk regularly yields to the event loop, which lets other work run and lets it be cancelled.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../../base/abort.ts'
+import { abandoned, handledElsewhere } from '../../../base/failures.ts'
 import type { Block } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, Passing } from '../../../core/ports.ts'
@@ -49,7 +50,7 @@ export async function* walk<Item, Given>(
       next.asked = true
       const cid = rules.cidOf(next.item)
       next.block = cid && reader.get(cid, { signal: controller.signal, isPassing })
-      next.block?.catch(() => {})
+      next.block?.catch(handledElsewhere)
     }
   }
   let itemsDone = 0
@@ -85,11 +86,7 @@ export async function* walk<Item, Given>(
     // Abort only if items remain: creating the error's stack trace would cost a fifth of a small read.
     if (stack.length > 0) controller.abort(new DOMException('the walk ended', 'AbortError'))
     // Blocks that were read ahead may still arrive, and their buffers must be released.
-    for (const { block } of stack)
-      void block?.then(
-        ({ memory }) => memory?.release(),
-        () => {},
-      )
+    for (const { block } of stack) void block?.then(({ memory }) => memory?.release(), abandoned)
   }
 }
 

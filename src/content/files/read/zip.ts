@@ -6,6 +6,7 @@ import { PassThrough } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { ZipArchiveEntry, ZipArchiveOutputStream } from 'compress-commons'
 import type { Abortable } from '../../../base/abort.ts'
+import { abandoned } from '../../../base/failures.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { FilesError } from '../errors.ts'
 import { fileIoLimits } from '../limits.ts'
@@ -76,7 +77,7 @@ export async function* zipOf(
   const output = new ArchiveOutput()
   const ended = finished(zip.on('data', (chunk: Uint8Array) => output.write(chunk)))
   // Avoid an unhandled rejection: `ended` rejects if the archive is abandoned, and nothing awaits it then.
-  ended.catch(() => {})
+  ended.catch(abandoned)
   let takenBytes = 0
   try {
     for await (const { name, type, cid: child } of entries) {

@@ -5,6 +5,7 @@ import fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { onDisk } from '../../../base/disk-calls.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { whenFree } from '../../../base/open-files.ts'
 import { platform } from '../../../base/platform.ts'
 import { sharingRetry } from '../../../base/sharing-retry.ts'
@@ -88,7 +89,7 @@ export function createNew(path: string, target: string, { mode }: Attributes = {
  */
 export async function openBegun(path: string, mostBytes: number): Promise<number | undefined> {
   const flags = fs.constants.O_RDWR | noFollow | noWait
-  const descriptor = await openFile('write', path, { slots: writing, flags, target: path }).catch(() => undefined)
+  const descriptor = await openFile('write', path, { slots: writing, flags, target: path }).catch(useFallback)
   if (descriptor === undefined) return undefined
   const stats = await describeOpen(descriptor, path)
   const isOwn = stats.isFile() && stats.nlink === 1 && stats.uid === (process.getuid?.() ?? stats.uid)
@@ -113,7 +114,7 @@ export async function openDirect(path: string): Promise<number | undefined> {
   const { O_DIRECT, O_WRONLY } = fs.constants
   if (O_DIRECT === undefined) return undefined
   const opening = openFile('write', path, { slots: writing, flags: O_WRONLY | O_DIRECT | noFollow, target: path })
-  return await opening.catch(() => undefined)
+  return await opening.catch(useFallback)
 }
 
 export async function closeFile(descriptor: number, path: string): Promise<void> {
@@ -265,7 +266,7 @@ export function syncFile(descriptor: number, path: string): Promise<void> {
 
 /** Syncs a file, or the entries of a directory, by path. Does nothing where the system does not support that. */
 export async function syncPath(path: string): Promise<void> {
-  const writable = platform.syncNeedsWriteAccess ? await openToSync(path, path).catch(() => undefined) : undefined
+  const writable = platform.syncNeedsWriteAccess ? await openToSync(path, path).catch(useFallback) : undefined
   const descriptor = writable ?? (await openToRead(path))
   try {
     await call<void>('write', path, (done) =>
@@ -292,7 +293,7 @@ export function linkFile(path: string, second: string): Promise<boolean> {
 /** Moves a file or symbolic link without replacing anything; false if the target exists. */
 export async function moveNew(from: string, to: string): Promise<boolean> {
   const wouldFollow = platform.linkFollowsSymlinks && (await describe(from))?.isSymbolicLink()
-  const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(() => undefined)
+  const isLinked = wouldFollow ? undefined : await linkFile(from, to).catch(useFallback)
   if (isLinked === false) return false
   if (isLinked === undefined) {
     // No hard link is possible, so check and then rename. That leaves a short race with other programs.
@@ -378,6 +379,7 @@ export async function readFolder(path: string): Promise<{ entries: FolderEntry[]
   const entries: FolderEntry[] = listed.filter(({ name }) => isSure(name))
   const misnamed: string[] = []
   for (const [at, entry] of platform.listsReparsePointsAsLinks ? entries.entries() : []) {
+    // The entry then stays a link, and reading it reports the error.
     const stats = entry.isSymbolicLink() && (await describe(join(path, entry.name)).catch(() => undefined))
     if (stats) entries[at] = Object.assign(stats, { name: entry.name })
   }

@@ -17,6 +17,7 @@ let loaded: Promise<Xattr | undefined> | undefined
 function library(): Promise<Xattr | undefined> {
   loaded ??= Promise.try(
     (): Xattr => process.getBuiltinModule('node:module').createRequire(import.meta.url)(libraryName),
+    // Without the library, files are treated as having no extended attributes.
   ).catch(() => undefined)
   return loaded
 }
@@ -39,6 +40,7 @@ export async function hasExtendedAttributes(path: string): Promise<boolean> {
 
 /** One attribute as text. Undefined if it is not set, or cannot be read. */
 export async function readNote(path: string, name: string): Promise<string | undefined> {
+  // Many file systems have no extended attributes.
   return (await (await library())?.getAttribute(path, name).catch(() => undefined))?.toString()
 }
 
@@ -46,6 +48,7 @@ export async function readNote(path: string, name: string): Promise<string | und
 export async function writeNote(path: string, name: string, text: string | undefined): Promise<void> {
   const xattr = await library()
   await (text === undefined ? xattr?.removeAttribute(path, name) : xattr?.setAttribute(path, name, text))?.catch(
+    // Many file systems have no extended attributes.
     () => {},
   )
 }
@@ -67,6 +70,7 @@ export async function inheritAttributes(from: string, to: string): Promise<Local
         .getAttribute(from, name)
         .then((value) => xattr.setAttribute(to, name, value ?? ''))
         .catch(() => lost.add('extended attributes'))
+    // A disk that refuses this has also refused the change above.
     await chmod(to, fresh.mode & 0o777).catch(() => {})
   }
   if (old.gid !== fresh.gid) await lchown(to, -1, old.gid).catch(() => lost.add('group'))

@@ -80,6 +80,7 @@ const types = new Map<number, FileSystemType>([
 ])
 
 export async function fileSystemAt(path: string): Promise<FileSystemType> {
+  // An unknown type is trusted with nothing.
   const stats = platform.hasLinuxCalls ? await onDisk(path, () => statfs(path)).catch(() => undefined) : undefined
   return (stats && types.get(stats.type >>> 0)) ?? { type: 'unknown', ...unknown }
 }

@@ -8,6 +8,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import { Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, LinksOf } from '../../../core/ports.ts'
@@ -135,7 +136,7 @@ export class LeafGroups implements AsyncDisposable {
       this.#postponed.push(...rest)
       const cids = rest.map(({ cid }) => cid)
       // Errors can be ignored here, because `end` reads these blocks and reports them.
-      const fetching = reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(() => {})
+      const fetching = reader.fetchAll?.(cids, { signal: this.#over.signal }).catch(handledElsewhere)
       this.#fetching = Promise.all([this.#fetching, fetching])
     }
   }

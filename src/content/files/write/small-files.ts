@@ -118,6 +118,7 @@ async function placeTogether(deps: SmallFilesDeps, files: Gathered[]): Promise<G
       const now = moved[at]
       if (now && !(now instanceof Error)) file.onPlaced?.(now)
       else {
+        // A temporary file that stays is removed as a leftover by a later write to its directory.
         await remove(from).catch(() => {})
         left.push(file)
       }

@@ -4,6 +4,7 @@
 
 import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
+import { handledElsewhere, keepFirstError, useFallback } from '../../../base/failures.ts'
 import type { Random } from '../../../base/random.ts'
 import { limits } from '../../../core/limits.ts'
 import { fileIoLimits } from '../limits.ts'
@@ -74,7 +75,7 @@ export async function fillWhole(
     }
     await place(temporary, path)
   } catch (error) {
-    if (!staysAfter?.(error)) await remove(temporary).catch(() => {})
+    if (!staysAfter?.(error)) await remove(temporary).catch(keepFirstError)
     throw error
   } finally {
     underWay.delete(temporary)
@@ -86,10 +87,8 @@ async function takeOver(
   { path, sizeBytes }: { path: string; sizeBytes: number },
   temporary: string,
 ): Promise<number | undefined> {
-  const descriptor = await rename(path, temporary).then(
-    () => openBegun(temporary, sizeBytes),
-    () => undefined,
-  )
+  const descriptor = await rename(path, temporary).then(() => openBegun(temporary, sizeBytes), useFallback)
+  // A temporary file that stays is removed as a leftover by a later write to its directory.
   if (descriptor === undefined) await remove(temporary).catch(() => {})
   return descriptor
 }
@@ -100,7 +99,7 @@ async function writeAll(file: NewFile, pieces: AsyncIterable<Uint8Array> | Itera
   let offset = 0
   for await (const bytes of pieces) {
     const write = file.write(offset, bytes)
-    write.catch(() => {})
+    write.catch(handledElsewhere)
     writes.push(write)
     offset += bytes.byteLength
     if (writes.length > fileIoLimits.fileChunksAhead) await writes.shift()
@@ -142,6 +141,7 @@ export async function removeLeftovers(folder: string, except: ReadonlySet<string
     const path = join(folder, entry.name)
     if (writer === undefined) names.push(entry.name)
     else if (!isActive(entry.name) && !except.has(path) && !isOtherProcess(Number(writer)))
+      // The leftover may be another user's. It only takes up space, and the next call tries again.
       await remove(path).catch(() => {})
   }
   return names

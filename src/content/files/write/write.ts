@@ -7,6 +7,7 @@ import { dirname, join, resolve, sep } from 'node:path'
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { keepFirstError } from '../../../base/failures.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { Slots } from '../../../base/slots.ts'
@@ -87,7 +88,7 @@ export async function writeTo(deps: WriteDeps, cid: CID, targetPath: string, opt
     await using writing = new Writing({ ...deps, small, whole }, lanes, options)
     return await writing.run(root, resolve(targetPath))
   } catch (error) {
-    await small.place().catch(() => {})
+    await small.place().catch(keepFirstError)
     throw error
   }
 }

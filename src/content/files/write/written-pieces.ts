@@ -4,7 +4,9 @@
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Clock } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
 import { readVarint } from '../../../base/frames.ts'
+import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { codecs } from '../../../core/block.ts'
@@ -54,6 +56,7 @@ export interface WrittenPiecesDeps {
   table: Table
   references: References
   clock: Clock
+  log: Log
   random: Random
 }
 
@@ -100,7 +103,7 @@ export class WrittenPieces implements Worker {
 
   /** Returns a recorder for the single-block files that are written below a directory. */
   below(path: string): WholeFiles {
-    return new WholeFiles(path, this.#deps.references)
+    return new WholeFiles(path, this.#deps)
   }
 
   isRecorded({ cid, path }: { cid: CID; path: string }): boolean {
@@ -116,7 +119,8 @@ export class WrittenPieces implements Worker {
     for (const { key, ...note } of this.#notes()) {
       if (isWhole(note) || underWay.has(note.path)) continue
       const isAbandoned = clock.nowMs() - note.wroteMs > times.trashMs
-      if (isAbandoned && isTemporary(note.path)) await remove(note.path).catch(() => {})
+      if (isAbandoned && isTemporary(note.path))
+        await remove(note.path).catch(logged(this.#deps.log, 'delete a temporary file'))
       if (!isAbandoned && !(await isMissing(note))) continue
       await references.forget([note.path])
       await table.write([{ delete: key }])
@@ -204,20 +208,22 @@ export class PiecesOfFile {
     )
   }
 
-  // Queues a write after the earlier ones. Errors are ignored, since they only cause pieces to be fetched again.
+  // Queues a write after the earlier ones. A failure only causes pieces to be fetched again.
   #then(work: () => Promise<unknown>): void {
-    this.#noting = this.#noting.then(work).catch(() => {})
+    this.#noting = this.#noting.then(work).catch(logged(this.#deps.log, 'record the locations of written blocks'))
   }
 }
 
 /** Files of one piece each, recorded in batches. */
 export class WholeFiles implements AsyncDisposable {
   readonly #folder: string
+  readonly #log: Log
   readonly #references: References
   #waiting: ReferencedFile[] = []
   #noting: Promise<void> = Promise.resolve()
 
-  constructor(folder: string, references: References) {
+  constructor(folder: string, { references, log }: WrittenPiecesDeps) {
+    this.#log = log
     this.#folder = folder
     this.#references = references
   }
@@ -242,7 +248,7 @@ export class WholeFiles implements AsyncDisposable {
       await this.#references.forget(files.map(({ path }) => path))
       await this.#references.add(files)
     }
-    this.#noting = this.#noting.then(record).catch(() => {})
+    this.#noting = this.#noting.then(record).catch(logged(this.#log, 'record the locations of written blocks'))
   }
 }
 

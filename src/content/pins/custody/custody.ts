@@ -128,6 +128,7 @@ export class Custody {
   async beforeReplace(copy: Copy, next: CID): Promise<void> {
     if (!this.isActive || copy.root.equals(next)) return
     await this.#turns.run(copy.key, async () => {
+      // If the manifests cannot be compared, the whole copy is taken into custody.
       const difference = await compareManifests(this.#deps.store, copy.root, next).catch(() => undefined)
       const removed = difference?.removed.live.map(({ cid }) => keyOfBlock(cid))
       const bucket = Math.floor(this.#nowMs() / custodyTimes.bucketMs)

@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { parseCid } from '../../../core/cid.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -188,7 +189,7 @@ export class CustodyHistory {
       const role = rights.roleOf(peer)
       const answer = await peers
         .ask(peer, request, kind, { signal, timeoutMs: custodyTimes.askMs })
-        .catch(() => undefined)
+        .catch(logged(this.#deps.log, 'ask a member about copies in custody', signal))
       return role && answer ? [{ peer, role, answer }] : []
     }
     const answers = (await Promise.all([self, ...groups.here()].map(ask))).flat()

@@ -3,6 +3,7 @@
 // author has not done so after a while. A block that no online machine has is listed as missing, so that the state can
 // still be covered and the loss is recorded.
 import type { CID } from 'multiformats/cid'
+import { loggedUnlessAborted, missingBlock } from '../../../base/failures.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type Kind, walkBlocks } from '../../../core/walk.ts'
@@ -135,7 +136,7 @@ class Coverage {
     if (absent.length === 0) return
     // Read each block that seems to be here. It may be a reference to a file that has changed, which only a read
     // detects.
-    for (const { cid } of absent) if (readable.has(cid)) await readable.get(cid, this.#how).catch(() => {})
+    for (const { cid } of absent) if (readable.has(cid)) await readable.get(cid, this.#how).catch(missingBlock)
     const nowhere = await this.#obtain(absent.map(({ cid }) => cid))
     let lost: Entry[] = []
     for (const { cid, kind } of absent) {
@@ -163,7 +164,8 @@ class Coverage {
     const { absent, isComplete } = await groups.probe(blocks, { first: sources, signal })
     const nowhere = new Set(absent)
     const elsewhere = blocks.filter((cid) => !nowhere.has(cid) && !readable.has(cid))
-    if (elsewhere.length > 0) await fetch(elsewhere).catch(() => signal?.throwIfAborted())
+    if (elsewhere.length > 0)
+      await fetch(elsewhere).catch(loggedUnlessAborted(this.#set.deps.log, 'fetch blocks for a group', signal))
     return isComplete ? nowhere : new Set()
   }
 }

@@ -4,6 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Replication } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { loggedUnlessAborted } from '../../../base/failures.ts'
 import { lazy } from '../../../base/lazy.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
@@ -234,7 +235,9 @@ export class FolderGroups extends LiveSet implements FolderSet {
     for (const [key, pin] of [...this.records].filter(([, { group }]) => group.kind === 'index'))
       for (const { subject } of (await groups.heldRevisions(key, pin, options)).revisions) {
         if (!subject || (await groups.probe([subject], options)).absent.length > 0) continue
-        const state = await this.stateOf(subject, [], options).catch(() => void options.signal?.throwIfAborted())
+        const state = await this.stateOf(subject, [], options).catch(
+          loggedUnlessAborted(this.deps.log, 'read a folder state from its holders', options.signal),
+        )
         if (state) states.push(state)
       }
     return states

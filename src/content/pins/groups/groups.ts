@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { logged, loggedUnlessAborted } from '../../../base/failures.ts'
 import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import type { Block } from '../../../core/block.ts'
 import { isSealed } from '../../../core/block.ts'
@@ -160,7 +161,8 @@ export class Groups {
     const askOne = async (peer: PeerId): Promise<void> => {
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal })
       const asking = withDeadline(clock, groupTimes.probeMs, `asking ${peer} before a deletion`, ask, { signal })
-      if ((await asking.catch(() => undefined))?.isDamaged === false) answering.add(peer)
+      if ((await asking.catch(logged(this.#deps.log, 'confirm a copy before a deletion', signal)))?.isDamaged === false)
+        answering.add(peer)
     }
     await Promise.all([...here.intersection(new Set(promising.flatMap(({ provers }) => provers)))].map(askOne))
     signal?.throwIfAborted()
@@ -209,7 +211,7 @@ export class Groups {
         const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'has', blocks: some }, 'has', { signal })
         const answer = await withDeadline(clock, groupTimes.probeMs, `asking ${peer} for blocks`, ask, {
           signal,
-        }).catch(() => undefined)
+        }).catch(logged(this.#deps.log, 'ask a member for blocks', signal))
         signal?.throwIfAborted()
         if (!answer) silent.add(peer)
         left.push(...some.filter((_, at) => answer?.present[at] !== 1))
@@ -265,7 +267,9 @@ export class Groups {
       isLost ||= isComplete
       throw new PinsError('NOT_KEPT', `no member that answered has ${cid}`)
     }
-    const contents = await readManifest({ get }, root, options).catch(() => void options.signal?.throwIfAborted())
+    const contents = await readManifest({ get }, root, options).catch(
+      loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal),
+    )
     return contents ?? (isLost ? 'lost' : undefined)
   }
 
@@ -279,7 +283,7 @@ export class Groups {
     const askOne = (peer: PeerId): Promise<{ revision: HeldRevision | undefined } | undefined> => {
       const ask = (signal: AbortSignal) => peers.ask(peer, { kind: 'revision', key }, 'revision', { signal })
       return withDeadline(clock, groupTimes.probeMs, `asking ${peer} for its revision`, ask, { signal }).catch(
-        () => void signal?.throwIfAborted(),
+        loggedUnlessAborted(this.#deps.log, 'ask a holder for its revision', signal),
       )
     }
     const answers = await Promise.all(
@@ -317,7 +321,10 @@ export class Groups {
       const asking = presence.seesPeer(peer)
         ? withDeadline(clock, groupTimes.roomMs, `asking ${peer} for its room`, ask, { signal })
         : undefined
-      return { ...member, freeBytes: (await asking?.catch(() => undefined))?.freeBytes }
+      return {
+        ...member,
+        freeBytes: (await asking?.catch(logged(this.#deps.log, 'ask a member for its free space', signal)))?.freeBytes,
+      }
     }
     const candidates = membership.view().members.filter(({ peer, capacity }) => capacity > 0 && !except.includes(peer))
     const members = await Promise.all(candidates.map(withRoom))

@@ -7,6 +7,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { logged, missingBlock, useFallback } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Lease } from '../../../core/ports.ts'
@@ -281,7 +282,7 @@ export class LiveSet implements StoredSet {
       const count = pin?.group.kind === kind ? pin.group.blocks - (known?.group.blocks ?? 0) : 0
       if (!pin || count <= 0 || count > entries.length) continue
       const added = { ...noContents, live: entries.slice(0, count), basis, isSealed: this.isSealed }
-      const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(() => {})
+      const built = await appendToManifest(store, known && CID.parse(known.cid), added, { signal }).catch(useFallback)
       if (!built?.root.equals(CID.parse(pin.cid))) continue
       using lease = store.lease('manifest')
       await using writer = store.writer(lease)
@@ -370,7 +371,7 @@ export class LiveSet implements StoredSet {
     try {
       if (this.deps.store.has(from)) return await compare(from)
     } catch (error) {
-      if (signal?.aborted || (await this.contents(key, { signal }).catch(() => undefined))) throw error
+      if (signal?.aborted || (await this.contents(key, { signal }).catch(missingBlock))) throw error
     }
     await this.invalidate()
     return await compare(undefined)
@@ -411,7 +412,7 @@ export class LiveSet implements StoredSet {
     try {
       for (const key of [...this.records.keys()]) {
         await breaks.due({ signal })
-        const contents = await this.contents(key, { signal }).catch(() => undefined)
+        const contents = await this.contents(key, { signal }).catch(logged(this.deps.log, 'read a manifest', signal))
         signal?.throwIfAborted()
         if (contents) this.#index.add(key, contents)
         else if (local.get(key)) await this.#refetchDamaged(key)
@@ -429,7 +430,7 @@ export class LiveSet implements StoredSet {
     using lease = store.lease('manifest')
     const contents = await groups
       .withManifest(pin, (reader, root) => readManifest(reader, root), { lease })
-      .catch(() => undefined)
+      .catch(logged(this.deps.log, 'fetch a damaged manifest again'))
     if (contents) return this.#index.add(key, contents)
     await this.setCovered(undefined)
     // Do not drop a pending group (see local-groups.ts), because it keeps blocks that may exist nowhere else. Only stop

@@ -7,6 +7,7 @@
 // and appends what it still needs. Only a later call releases them.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged, loggedUnlessAborted } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import { walkBlocks } from '../../../core/walk.ts'
@@ -34,7 +35,7 @@ export async function declareMissing(
   const { groups, local } = set.deps
   const pin = set.records.get(key)
   if (!pin) return
-  const contents = await set.contents(key, { signal }).catch(() => undefined)
+  const contents = await set.contents(key, { signal }).catch(logged(set.deps.log, 'read a manifest', signal))
   signal?.throwIfAborted()
   const isKnown = contents !== undefined && local.get(key)?.pin.cid === pin.cid
   if (!isKnown && (suspects || !(await isManifestLost(set, pin, { signal })))) return
@@ -75,7 +76,7 @@ async function isManifestLost(set: LiveSet, pin: GroupPin, options: Abortable): 
 /** Reads a group's newest manifest locally. Returns undefined on failure, so that other groups can proceed. */
 async function currentContents(set: LiveSet, key: string, { signal }: Abortable): ReturnType<LiveSet['contents']> {
   if (set.deps.local.get(key)?.pin.cid !== set.records.get(key)?.cid) return undefined
-  return await set.contents(key, { signal }).catch(() => void signal?.throwIfAborted())
+  return await set.contents(key, { signal }).catch(loggedUnlessAborted(set.deps.log, 'read a manifest', signal))
 }
 
 export interface Compaction extends Abortable {

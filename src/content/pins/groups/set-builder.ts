@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { BlockStore, Losses } from '../../../core/ports.ts'
@@ -158,8 +159,13 @@ export class SetBuilder {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(this.set)
     const isStaged = ({ id }: PinRequest): boolean => id === stagedRequestId
-    await groups.updateAll(keys, (pin) => withoutRequests(pin, isStaged, time.nowMs())).catch(() => {})
-    for (const key of keys) await local.drop(key, { kind: 'withdrawn' }).catch(() => {})
+    await groups
+      .updateAll(keys, (pin) => withoutRequests(pin, isStaged, time.nowMs()))
+      .catch(logged(this.#deps.log, 'withdraw the groups of an unfinished pin'))
+    for (const key of keys)
+      await local
+        .drop(key, { kind: 'withdrawn' })
+        .catch(logged(this.#deps.log, 'release the groups of an unfinished pin'))
   }
 
   async #placement(): Promise<Placement> {

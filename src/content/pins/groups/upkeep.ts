@@ -5,6 +5,7 @@
 
 import { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, flag, message, row, type TypeOf } from '../../../core/shapes.ts'
 import { times } from '../../../core/times.ts'
@@ -217,7 +218,7 @@ export class Upkeep {
     const { state } = this.#folder
     for (const [key, { cid, group }] of [...this.#set.records]) {
       if (!group.subject || this.#joined.get(key) === cid) continue
-      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
+      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(logged(log, 'read a manifest', signal))
       const subject = CID.parse(group.subject)
       try {
         if (!basis) continue
@@ -353,7 +354,9 @@ export class Upkeep {
     await this.#set.refresh({ signal })
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || this.#isOverdue(label)) continue
-      const basis = await this.#set.basisOf(CID.parse(cid), { signal }).catch(() => undefined)
+      const basis = await this.#set
+        .basisOf(CID.parse(cid), { signal })
+        .catch(logged(this.#deps.log, 'read a manifest', signal))
       if (!basis || !this.#deps.hooks.includes(state.state, basis)) return false
     }
     return this.#set.isCurrent && this.#set.covered?.equals(state.cid) === true

@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerInfo } from '../../../core/peer.ts'
@@ -71,7 +72,8 @@ export async function fetchPin(deps: Context, attempt: Attempt): Promise<void> {
       await session.fetchDag(cid, { ...options, rereads: true })
     controller.signal.throwIfAborted()
   } catch (error) {
-    if (!controller.signal.aborted && !replica.wasHeld) await holdings.keepPartial(replica, cid).catch(() => {})
+    if (!controller.signal.aborted && !replica.wasHeld)
+      await holdings.keepPartial(replica, cid).catch(logged(deps.log, 'keep a partial copy'))
     throw error
   }
   const wasRead = !replica.isHeld
@@ -149,7 +151,8 @@ export async function fetchGroup(deps: Context, attempt: Attempt): Promise<void>
     await session.fetchAll(cidsOf([...absent, ...lost]), options)
     await session.fetchAll(cidsOf(here), { ...options, rereads: true })
   } catch (error) {
-    if (!controller.signal.aborted) await holdings.keepPartial(replica, root).catch(() => {})
+    if (!controller.signal.aborted)
+      await holdings.keepPartial(replica, root).catch(logged(deps.log, 'keep a partial copy'))
     throw error
   }
   if (replica.isHeld && root.equals(replica.cid) && !holdings.hasPartial(replica)) return reservation.keep()

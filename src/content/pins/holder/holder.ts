@@ -3,6 +3,7 @@
 // space it needs; every other replica is released by the reconciler.
 
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import { limits } from '../../../core/limits.ts'
@@ -480,7 +481,7 @@ export class Holder extends WakeableWorker {
     if (action === 'giveUp' || code === 'PIN_INVALID') room.collect()
     if (action === 'retry' && replica.isHeld) {
       this.#update(replica, { doneBytes: 0 })
-      await holdings.incomplete(replica).catch(() => {})
+      await holdings.incomplete(replica).catch(logged(this.#deps.log, 'mark a copy as incomplete'))
     }
     void this.#report([replica])
     if (action === 'retry') return

@@ -8,6 +8,7 @@
 import { decode, encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { equals } from 'uint8arrays/equals'
+import { logged } from '../../../base/failures.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Deferrable, TableOperation } from '../../../core/ports.ts'
@@ -70,7 +71,7 @@ export interface PendingRequest {
   readonly hadRoot: boolean
 }
 
-type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots'> & {
+type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots' | 'log'> & {
   named: NamedRoots
   self: PeerId
   custody?: Custody
@@ -332,7 +333,8 @@ export class Holdings {
       await this.#turns.run(key, () => this.#keepPin(cid, { edits: [], rows, reason: superseded, writer }))
       if (custody?.tracks(key)) await custody.observe(key, pin)
     } catch (error) {
-      if (table.get(pendingPrefix + id)) await this.withdraw(pending).catch(() => {})
+      if (table.get(pendingPrefix + id))
+        await this.withdraw(pending).catch(logged(this.#deps.log, 'withdraw a failed pin request'))
       else if (this.#own.get(key) === pin && before) this.#own.set(key, before)
       else if (this.#own.get(key) === pin) this.#own.delete(key)
       throw error

@@ -4,6 +4,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { may } from '../../../core/rights.ts'
 import { wholeMs } from '../custody/formats.ts'
@@ -87,7 +88,9 @@ export class LockAnnouncer {
     // lock is in a state that has not arrived here.
     await this.#set.refresh(options)
     for (const { cid } of [...this.#set.records.values()]) {
-      const basis = await this.#set.basisOf(CID.parse(cid), options).catch(() => undefined)
+      const basis = await this.#set
+        .basisOf(CID.parse(cid), options)
+        .catch(logged(this.#deps.log, 'read a manifest', options.signal))
       if (!basis || !hooks.includes(state, basis)) return
     }
     const terms: Terms = new Map()

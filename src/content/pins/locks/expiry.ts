@@ -1,5 +1,7 @@
 // Ends the locks of this machine: those that have run out by its proven time or its `lock.max`, and the governance
 // locks and holds that an admin has released. It runs as part of the custody sweeper.
+
+import { loggedUnlessAborted } from '../../../base/failures.ts'
 import { wholeMs } from '../custody/formats.ts'
 import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
@@ -39,7 +41,7 @@ export class LockExpiry implements Disposable {
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, { kept }] of [...locks.groups]) {
       if (kept.some(({ notice }) => isReleasableMode(notice))) await this.#end(key, await this.#releasesOf(key, signal))
-      await this.#markOver(key, signal).catch(() => signal.throwIfAborted())
+      await this.#markOver(key, signal).catch(loggedUnlessAborted(this.#deps.log, 'record the end of a lock', signal))
       const { now } = locks
       for (const one of locks.groups.get(key)?.kept ?? []) nextMs = Math.min(nextMs, remainingMs(one, now))
     }

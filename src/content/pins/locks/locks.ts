@@ -4,6 +4,8 @@
 
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { isSealed, keyOfBlock } from '../../../core/block.ts'
@@ -24,6 +26,7 @@ import { idOfNotice, inForce, outlasts } from './notices.ts'
 import { closestPair, isCapped, joinKept, remainingMs } from './rules.ts'
 
 interface LocksDeps {
+  log: Log
   /** Stores the locks. The table must outlive this machine's membership. */
   table: TransactionalTable
   named: NamedRoots
@@ -188,6 +191,7 @@ export class Locks {
     const shorter = kept.filter(({ notice }) => outlasts(next.notice, notice))
     const last = shorter.at(-1)?.root
     const comparing = last ? compareManifests(this.#deps.store, CID.parse(last), CID.parse(next.root)) : undefined
+    // If the manifests cannot be compared, both are kept.
     const hasGrown = (await comparing?.catch(() => undefined))?.removed.live.length === 0
     const replaced = shorter.filter(({ root }) => root === next.root || (hasGrown && root === last))
     return [...kept.filter((one) => !replaced.includes(one)), next]
@@ -221,7 +225,8 @@ export class Locks {
   }
 
   async #live(root: string): Promise<readonly Entry[] | undefined> {
-    return (await readManifest(this.#deps.store, CID.parse(root)).catch(() => undefined))?.live
+    return (await readManifest(this.#deps.store, CID.parse(root)).catch(logged(this.#deps.log, 'read a manifest')))
+      ?.live
   }
 
   /**

@@ -3,6 +3,7 @@
 
 import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { ClusterTime } from '../cluster-time.ts'
@@ -13,7 +14,7 @@ import type { Presence } from '../presence.ts'
 import type { PassedTime } from '../retention.ts'
 import { advanced, compared, expiredBeforeMs, type Reckoning, startReckoning, unprovenMs } from './reckoning.ts'
 
-type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership'> & {
+type Deps = Pick<PinsDeps, 'clock' | 'table' | 'membership' | 'log'> & {
   time: ClusterTime
   presence: Presence
   peers: PinClient
@@ -113,7 +114,9 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
   /** How far a member's wall clock is ahead of the local monotonic clock. Empty if the member does not answer. */
   async #read(peer: PeerId, signal: AbortSignal): Promise<[PeerId, number][]> {
     const { peers, clock } = this.#deps
-    const answer = await peers.ask(peer, { kind: 'used' }, 'noted', { signal }).catch(() => undefined)
+    const answer = await peers
+      .ask(peer, { kind: 'used' }, 'noted', { signal })
+      .catch(logged(this.#deps.log, 'ask a member for its time', signal))
     return answer ? [[peer, answer.nowMs - clock.monotonicMs()]] : []
   }
 }

@@ -5,6 +5,7 @@ import * as diskAdvice from '../../../advice/disks.ts'
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
 import type { Reporting } from '../../../core/progress.ts'
@@ -106,7 +107,7 @@ export class DiskChanges {
   /** Waits for running changes to stop. The signal in the dependencies must have aborted first. */
   async ended(): Promise<void> {
     await this.#turn
-    await this.#removal?.done.catch(() => {})
+    await this.#removal?.done.catch(handledElsewhere)
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -114,7 +115,7 @@ export class DiskChanges {
       this.#deps.signal.throwIfAborted()
       return work()
     })
-    this.#turn = done.catch(() => {})
+    this.#turn = done.catch(handledElsewhere)
     return done
   }
 
@@ -122,6 +123,7 @@ export class DiskChanges {
     const { disks, host } = this.#deps
     await disks.check()
     const at = (path: string | undefined): StoreDisk | undefined => disks.all().find(({ place }) => place.path === path)
+    // A path that cannot be resolved is reported as unknown below.
     const disk = at(given) ?? at(await host.realPath(given).catch(() => undefined))
     if (!disk)
       throw new StoreError('DISK_UNKNOWN', `${given} is not one of potluck's disks on this machine; ${diskAdvice.list}`)
@@ -188,7 +190,7 @@ export class DiskChanges {
       .finally(() => {
         this.#removal = undefined
       })
-    done.catch(() => {})
+    done.catch(handledElsewhere)
     this.#removal = { disk, done, listeners }
     return this.#removal
   }

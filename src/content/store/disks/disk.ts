@@ -3,6 +3,8 @@
 // an error, or while it is not `ok`.
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import type { BlockFiles } from '../block-files.ts'
 import { homeTag } from '../file-ids.ts'
 import { storeLimits, storeTimes } from '../limits.ts'
@@ -22,6 +24,7 @@ const silent: Health = { state: 'failed', why: 'it does not answer' }
 export interface DiskDeps {
   host: DiskHost
   clock: Clock
+  log: Log
   /** The ID by which the disks' marker files refer to this store. */
   store: () => string
   onState: (disk: StoreDisk, before: DiskState | undefined) => void
@@ -167,7 +170,9 @@ export class StoreDisk {
     this.#needsProbe = false
     const health = await this.#probe()
     if (health.state === 'ok' && marker.home !== host.home)
-      await host.mark(place, { disk: place.id, store: store(), home: host.home }).catch(() => {})
+      await host
+        .mark(place, { disk: place.id, store: store(), home: host.home })
+        .catch(logged(this.#deps.log, 'update the marker file of a disk'))
     return health
   }
 

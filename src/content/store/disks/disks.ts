@@ -55,6 +55,7 @@ export class Disks {
   readonly outages: Listeners<{ isBack: boolean }>
   /** Called when the registry or the state of a disk has changed. */
   readonly changes: Listeners<void>
+  readonly log: Log
   readonly #deps: DisksDeps
   readonly #diskDeps: DiskDeps
   readonly #byTag = new Map<string, StoreDisk>()
@@ -65,10 +66,11 @@ export class Disks {
   constructor(deps: DisksDeps, homeFiles: BlockFiles) {
     const { host, clock, log } = deps
     this.#deps = deps
+    this.log = log
     this.outages = new Listeners(log, 'the states of disks')
     this.changes = new Listeners(log, 'the list of disks')
     const onState: DiskDeps['onState'] = (disk, before) => this.#onState(disk, before)
-    this.#diskDeps = { host, clock, store: () => this.#registry.store, onState }
+    this.#diskDeps = { host, clock, log, store: () => this.#registry.store, onState }
     this.home = new StoreDisk(this.#diskDeps, { id: '', tag: homeTag, path: host.home }, homeFiles)
     this.#byTag.set(homeTag, this.home)
   }
@@ -84,6 +86,7 @@ export class Disks {
       await this.#adopt(JSON.parse(stored) as Registry)
       // A crash between writing the registry and its copy may have left the copy outdated.
       if (
+        // An unreadable copy is replaced too.
         JSON.stringify((await host.loadCopy().catch(() => undefined))?.disks) !== JSON.stringify(this.#registry.disks)
       )
         await this.#saveCopy()
@@ -193,6 +196,7 @@ export class Disks {
     const missing = this.all().filter((disk) => disk !== this.home && disk.state === 'missing')
     if (missing.length < 2) return
     for (const there of missing) {
+      // The disk stays missing, and its own check reports why.
       const marker = await this.#deps.host.marker(there.place.path).catch(() => undefined)
       const found = missing.find((disk) => disk !== there && disk.state === 'missing' && disk.place.id === marker?.disk)
       if (found) await this.move(found, there.place.path)

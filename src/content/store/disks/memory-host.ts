@@ -1,6 +1,8 @@
 // Simulates a machine's added disks. Their files are stored in the machine's `MemoryDisk`, and each file's ID begins
 // with its disk's tag (file-ids.ts). A simulation creates a volume, adds its path like any disk, and changes its
 // `fault`.
+
+import { useFallback } from '../../../base/failures.ts'
 import type { BlockFiles, FileName } from '../block-files.ts'
 import { tagOf } from '../file-ids.ts'
 import type { DiskHost, DiskPlace, Marker, Registry, Volume } from './host.ts'
@@ -89,7 +91,7 @@ export class MemoryDiskHost implements DiskHost {
       ...{ write: guarded(files.write), syncShards: guarded(files.syncShards), remove: guarded(files.remove) },
       ...{ read: guarded(files.read, reads), sizeOf: guarded(files.sizeOf, reads), readInto: files.readInto },
       quarantine: guarded(files.quarantine),
-      clone: (from) => guarded(files.clone)(from).catch(() => undefined),
+      clone: (from) => guarded(files.clone)(from).catch(useFallback),
       async *list() {
         yield* await list()
       },

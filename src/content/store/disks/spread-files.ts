@@ -2,6 +2,7 @@
 // routed by the tag in the file's ID. An unreadable disk appears to have no files and is never changed. A file counts
 // as lost only while its disk is present.
 import { codeOf } from '../../../base/errors.ts'
+import { logged, useFallback } from '../../../base/failures.ts'
 import type { Clone } from '../../../core/ports.ts'
 import { type BlockFiles, cloneName, type FileName, type Place } from '../block-files.ts'
 import type { BlockMemory } from '../block-memory.ts'
@@ -88,7 +89,7 @@ export class SpreadFiles implements BlockFiles {
       // The abandoned write may still finish, from a buffer that holds another block by then, so delete its file.
       const discard = (fileId: string): Promise<void> =>
         files.remove([{ key, fileId }]).finally(() => files.settle([{ key, fileId }]))
-      writing.then(discard).catch(() => {})
+      writing.then(discard).catch(logged(this.#disks.log, 'write a block to a disk'))
       throw error
     }
   }
@@ -103,14 +104,14 @@ export class SpreadFiles implements BlockFiles {
       const clone = await disk.files.clone(path)
       if (!clone) continue
       const name = cloneName(clone.fileId)
-      const sizeBytes = await disk.files.sizeOf(name).catch(() => undefined)
+      const sizeBytes = await disk.files.sizeOf(name).catch(useFallback)
       const limitBytes = this.#disks.recordOf(disk)?.sizeBytes ?? Number.POSITIVE_INFINITY
       if (sizeBytes !== undefined && this.#disks.usedBytes(disk) + disk.pendingBytes + sizeBytes <= limitBytes) {
         disk.pendingBytes += sizeBytes
         this.#pending.set(clone.fileId, { disk, sizeBytes })
         return clone
       }
-      await disk.files.remove([name]).catch(() => {})
+      await disk.files.remove([name]).catch(logged(this.#disks.log, 'delete unused block files'))
       disk.files.settle([name])
     }
     return undefined
@@ -154,6 +155,11 @@ export class SpreadFiles implements BlockFiles {
 
   async remove(names: FileName[]): Promise<void> {
     for (const [disk, some] of this.#byDisk(names)) await this.#changing(disk, (files) => files.remove(some))
+  }
+
+  /** Deletes files that the catalog does not list. Never rejects: a later collection removes those that stay. */
+  removeUnused(names: FileName[]): Promise<void> {
+    return this.remove(names).catch(logged(this.#disks.log, 'delete unused block files'))
   }
 
   quarantine(name: FileName): Promise<void> {

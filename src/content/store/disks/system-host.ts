@@ -4,6 +4,7 @@
 import { mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../../base/errors.ts'
+import { keepFirstError } from '../../../base/failures.ts'
 import { whenFree } from '../../../base/open-files.ts'
 import { type BlockFiles, DiskFiles, type DiskFilesDeps } from '../block-files.ts'
 import { diskSpace } from '../disk-space.ts'
@@ -75,6 +76,7 @@ export class SystemDiskHost implements DiskHost {
   }
 
   async isUsedBy(home: string, disk: string): Promise<boolean> {
+    // The former home directory may be on a dead disk or closed to this user, which must not block a move.
     const theirs = (await readJson(join(home, copyName)).catch(() => undefined)) as Partial<Registry> | undefined
     if (!theirs?.disks?.some(({ id }) => id === disk)) return false
     // Make sure that `home` is not this peer's own home directory, which a bind mount can show at a second path.
@@ -115,7 +117,7 @@ async function writeJson(directory: string, name: string, value: object): Promis
     await whenFree(() => writeFile(temporary, text, { mode: 0o600, flush: true }))
     await rename(temporary, join(directory, name))
   } catch (error) {
-    await rm(temporary, { force: true }).catch(() => {})
+    await rm(temporary, { force: true }).catch(keepFirstError)
     throw error
   }
   await syncDirectory(directory)

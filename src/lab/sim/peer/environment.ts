@@ -98,7 +98,7 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
     makeDirectory: nothing,
     visitor: (_, seed) => doors!.visitorOf(seed),
   }
-  const pieces = new WrittenPieces({ clock, random, table: store.table('pieces'), references: store.references })
+  const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
   const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
   const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
   const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, {})

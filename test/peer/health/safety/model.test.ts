@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { silentLog } from '../../../../src/base/log.ts'
 import { Groups } from '../../../../src/content/pins/groups/groups.ts'
 import { RecentCopies } from '../../../../src/content/pins/groups/recent-copies.ts'
 import { byHolders, byOtherHolders, isJustified } from '../../../../src/content/pins/safety/deletion.ts'
@@ -86,7 +87,12 @@ function groupsAmong(answers) {
   }
   return {
     asked,
-    groups: new Groups({ presence: { seesPeer: () => true }, peers: { ask }, clock: new VirtualClock() }),
+    groups: new Groups({
+      log: silentLog,
+      presence: { seesPeer: () => true },
+      peers: { ask },
+      clock: new VirtualClock(),
+    }),
   }
 }
 
