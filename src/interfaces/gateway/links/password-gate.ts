@@ -13,11 +13,21 @@ const cookieName = 'potluck-link'
 
 export type PasswordResult = 'open' | 'closed' | 'wrong' | 'busy'
 
+interface Counter {
+  name: string
+  most: number
+}
+
 export class PasswordGate {
   readonly #clock: Clock
   readonly #guesses = new Lru<string, { left: number; atMs: number }>(gatewayLimits.linkGuessersMax)
-  /** Fast hashes of verified passwords. Basic authentication would otherwise need the slow hash on every request. */
-  readonly #known = new Lru<string, true>(gatewayLimits.linkGuessersMax)
+  /**
+   * By link, a fast hash of its password once that was verified. Basic authentication would otherwise need the slow
+   * hash on every request.
+   */
+  readonly #known = new Lru<string, string>(gatewayLimits.linkGuessersMax)
+  /** The clients that have entered a link's password. The guesses of other clients do not lock them out. */
+  readonly #admitted = new Lru<string, true>(gatewayLimits.linkGuessersMax)
   #trying = 0
 
   constructor({ clock }: { clock: Clock }) {
@@ -41,39 +51,52 @@ export class PasswordGate {
     return await this.enter(link, given, client)
   }
 
-  /** Tries a password. Returns `busy` if too many have been tried, or are being checked right now. */
+  /**
+   * Tries a password. Returns `busy` if too many have been tried, or are being checked right now. That answer must not
+   * depend on `given`, or a client could go on guessing without being counted.
+   */
   async enter(link: Link, given: string, client: string): Promise<PasswordResult> {
     if (!link.password) return 'open'
-    const known = createHash('sha256')
-      .update(`${cookieOf(link)} ${given}`)
-      .digest('hex')
-    if (this.#known.get(known)) return 'open'
-    const counters = [
-      { name: `${link.secret} ${clientOf(client)}`, most: gatewayLimits.linkGuessesPerClient },
-      { name: link.secret, most: gatewayLimits.linkGuesses },
-    ]
-    if (this.#trying >= gatewayLimits.linkGuessesAtATime || counters.some((counter) => this.#left(counter) < 1))
-      return 'busy'
+
+    const visitor = `${link.secret} ${clientOf(client)}`
+    const counters: Counter[] = [{ name: visitor, most: gatewayLimits.linkGuessesPerClient }]
+    if (!this.#admitted.get(visitor)) counters.push({ name: link.secret, most: gatewayLimits.linkGuesses })
+    if (counters.some((counter) => this.#left(counter) < 1)) return 'busy'
+
+    const cookie = cookieOf(link)
+    const known = this.#known.get(cookie)
+    if (!known && this.#trying >= gatewayLimits.linkGuessesAtATime) return 'busy'
+
     // Count the attempt before hashing, or concurrent attempts could exceed the limit. Success refunds it.
     for (const counter of counters) this.#count(counter, -1)
-    this.#trying++
-    try {
-      if (!(await isPassword(given, link.password))) return 'wrong'
-    } finally {
-      this.#trying--
-    }
+
+    const hash = createHash('sha256').update(`${cookie} ${given.normalize()}`).digest('hex')
+    const isRight = known ? sameText(hash, known) : await this.#verify(given, link.password)
+    if (!isRight) return 'wrong'
+
     for (const counter of counters) this.#count(counter, 1)
-    this.#known.set(known, true)
+    this.#known.set(cookie, hash)
+    this.#admitted.set(visitor, true)
+
     return 'open'
   }
 
-  #left({ name, most }: { name: string; most: number }): number {
+  async #verify(given: string, password: NonNullable<Link['password']>): Promise<boolean> {
+    this.#trying++
+    try {
+      return await isPassword(given, password)
+    } finally {
+      this.#trying--
+    }
+  }
+
+  #left({ name, most }: Counter): number {
     const nowMs = this.#clock.monotonicMs()
     const { left, atMs } = this.#guesses.get(name) ?? { left: most, atMs: nowMs }
     return Math.min(most, left + ((nowMs - atMs) / gatewayTimes.linkGuessesMs) * most)
   }
 
-  #count(counter: { name: string; most: number }, change: number): void {
+  #count(counter: Counter, change: number): void {
     this.#guesses.set(counter.name, { left: this.#left(counter) + change, atMs: this.#clock.monotonicMs() })
   }
 }
