@@ -39,7 +39,10 @@ export type KeepOptions = ObjectOf<typeof keeping>
 export const copiesReport = {
   copies: optional(count('requested replicas; present only for cluster pins')),
   held: optional(count('members that hold a complete replica')),
-  note: optional(text('explanation if the request cannot be fully met yet')),
+  overruled: optional(
+    list(word(['copies', 'expiry']), 'options without effect, because an earlier request asks for more'),
+  ),
+  note: optional(text('explanation if the request cannot be fully met yet, or has less effect than it asks for')),
 }
 
 const added = object({

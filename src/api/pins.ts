@@ -1,7 +1,7 @@
 // Operations on pins and on the store. A pin is content that the cluster has been asked to keep. Garbage collection
 // eventually deletes the blocks that no pin, folder or running operation needs.
 import type { PeerId } from '../core/peer.ts'
-import { byRef, keeping } from './content.ts'
+import { byRef, copiesReport, keeping } from './content.ts'
 import { type OptionsOf, operation } from './operation.ts'
 import { count, flag, list, nullable, number, object, optional, record, type TypeOf, text, word } from './schema.ts'
 
@@ -62,6 +62,7 @@ export type Replication = TypeOf<typeof replication>
 
 export const pin = object({
   cid: text(),
+  alsoAs: optional(text('the other version of the CID, if that is pinned too, or stays pinned after a removal')),
   label: optional(text('display name; not necessarily unique')),
   by: optional(text<PeerId>('the peer that created the pin')),
   since: optional(text('creation time, ISO 8601')),
@@ -84,7 +85,9 @@ export const pin = object({
   bytesToGo: count('bytes that members still have to fetch'),
   bytesPerSecond: number('current replication rate'),
   expires: optional(text('ISO 8601; absent if the pin does not expire')),
-  note: optional(text('explanation if the request cannot be fully met yet')),
+  overruled: copiesReport.overruled,
+  final: optional(flag('after a removal: the pin was local, so it has no trash and cannot be restored')),
+  note: optional(text('explanation if the request cannot be fully met yet, or has less effect than it asks for')),
   groups: optional(count('number of block groups; absent if the pin is held whole')),
   lost: optional(lostFiles),
 })

@@ -84,9 +84,10 @@ export function pinValue({ cid, label = '' }: PinInfo): string {
 }
 
 /** The pin's label or CID, its size, its creation date and the machine that created it. */
-function origin({ cid, label, size, since, by }: PinInfo, nowMs: number): string[] {
+function origin({ cid, alsoAs, label, size, since, by }: PinInfo, nowMs: number): string[] {
   return [
     label === undefined ? cid : oneLine(label),
+    ...(alsoAs === undefined ? [] : ['under both CID versions']),
     ...(size === null ? [] : [formatSize(size)]),
     ...(since === undefined ? [] : [dayOf(since, nowMs)]),
     ...(by === undefined ? [] : [`from ${by}`]),
@@ -111,6 +112,7 @@ export function pinPage(pin: PinInfo, nowMs: number): string {
     ...named,
     `  ${[copiesText(pin), ...(size === null ? [] : [formatSize(size)]), state].join(', ')}`,
   ]
+  if (pin.alsoAs) lines.push(`  also pinned as ${pin.alsoAs}`)
   if (why) lines.push(`  ${why}`)
   if (pin.lost) lines.push(`  ${lostText(pin.lost)}`)
   lines.push(...places.map((place) => `  ${placeLine(place, pin.groups === undefined ? size : null)}`))

@@ -44,3 +44,11 @@ export function parseCid(text: string | undefined): CID | undefined {
     return undefined
   }
 }
+
+/** The CIDv1 of a CIDv0, and the reverse. Undefined if there is no CIDv0, which requires DAG-PB and a full SHA-256. */
+export function otherVersionOf(cid: CID): CID | undefined {
+  if (cid.version === 0) return cid.toV1()
+
+  const { code, size } = cid.multihash
+  return cid.code === dagPbCode && code === sha256Code && size === digestBytes ? cid.toV0() : undefined
+}

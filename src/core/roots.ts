@@ -99,6 +99,8 @@ export interface RootsChange extends Deferrable {
   reason: Reason
   /** For the log: the CID of the pin that these roots belong to, which a group's name does not contain. */
   subject?: string | undefined
+  /** A pin that exists under the other version of its CID is then pinned under both, instead of being replaced. */
+  keepsOtherVersion?: boolean | undefined
   rows?: PreparedRows | undefined
   /** A writer to flush. Its last blocks are committed in the same transaction, unless the change is deferred. */
   writer?: Pick<BlockWriter, 'flush'> | undefined

@@ -42,20 +42,27 @@ export const registerPins: Register = (parent) => {
     ],
     examples: ['potluck pin rm bafy…', 'potluck pin rm bafy… --now && potluck gc'],
     action: onPeer(async ({ peer, output, signal }, refs, { now = false, force = false }) => {
+      const released: PinInfo[] = []
       for (const ref of refs) {
         const unpinned = await peer.pinRemove(ref, {
           now: now === true,
           ...(force === true && { force: true }),
           signal,
         })
-        const until = now === true ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
+        const until =
+          now === true || unpinned.final ? '' : `; for 7 days '${commands.pinRestore(unpinned.cid)}' brings it back`
         await output.result(unpinned, `${oneLine(ref)}  no longer pinned${until}`, unpinned.cid)
+        if (unpinned.note) output.say(unpinned.note)
+        if (!unpinned.alsoAs) released.push(unpinned)
       }
+      if (released.length === 0) return
+
       output.say(
-        now === true
+        now === true || released.every(({ final }) => final)
           ? `each machine frees the space at its next garbage collection, which '${commands.gc()}' starts at once`
           : `the space is freed after 7 days; '${commands.pinRmNow()}' skips the trash`,
       )
+      output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
     }),
   })
   registerRestoreAndList(pin)

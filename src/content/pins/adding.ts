@@ -17,6 +17,7 @@ import {
   type PinRequest,
   pinKey,
   pinOf,
+  withCidVersion,
   withLabel,
   withoutRequests,
   withRequest,
@@ -33,7 +34,7 @@ export async function addPin(parts: Parts, cid: CID, options: PinOptions): Promi
     throw new PinsError('COPIES_INVALID', `a pin may have 1 to ${limits.copiesMax} copies, not ${copies}`)
   const key = pinKey(cid)
   const unique = bytesToString(random.bytes(requestIdBytes), 'base64url')
-  const id = options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`
+  const id = withCidVersion(options.tag === undefined ? unique : `${options.tag}~${unique.slice(0, 8)}`, cid)
   const endsMs = expiresMs === undefined ? undefined : Math.max(0, Math.round(time.atMs(expiresMs)))
   const by = membership.self
   const pinRequest = { id, by, copies, expiresMs: endsMs, offload }

@@ -5,6 +5,7 @@
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import { Lru } from '../../base/lru.ts'
+import { otherVersionOf } from '../../core/cid.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -242,7 +243,7 @@ export function mergePins(a: Pin, b: Pin): Pin {
 function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven' | 'group'> {
   const proven = a.proven && b.proven ? a.proven.filter((peer) => b.proven!.includes(peer)) : (a.proven ?? b.proven)
   if (!isGroup(a) || !isGroup(b))
-    return { cid: [a.cid, b.cid].sort()[0]!, sizeBytes: Math.max(a.sizeBytes, b.sizeBytes), proven, group: undefined }
+    return { cid: mergeCids(a, b), sizeBytes: Math.max(a.sizeBytes, b.sizeBytes), proven, group: undefined }
   const order = compareRevisions(a, b)
   const later = order >= 0 ? a : b
   return {
@@ -251,6 +252,16 @@ function mergeContents(a: Pin, b: Pin): Pick<Pin, 'cid' | 'sizeBytes' | 'proven'
     proven: order === 0 ? proven : later.proven,
     group: mergeGroups(a, b),
   }
+}
+
+/** Prefers the CID of a value with requests that state no CID version, because they take theirs from it. */
+function mergeCids(a: Pin, b: Pin): string {
+  if (a.cid === b.cid) return a.cid
+
+  const reliesOnCid = ({ pinRequests, ended }: Pin): boolean =>
+    [...pinRequests, ...ended].some(({ id }) => !statedVersion.test(id))
+  if (reliesOnCid(a) === reliesOnCid(b)) return [a.cid, b.cid].sort()[0]!
+  return reliesOnCid(a) ? a.cid : b.cid
 }
 
 /** A label with a name wins over one without; otherwise the later label wins. */
@@ -289,9 +300,11 @@ export function withRequest(
   series: Series | undefined = pin?.series,
 ): Pin {
   const before = { ...(pin ?? { cid: cid.toString(), sizeBytes, pinRequests: [], ended: [], holders: [] }), series }
-  // Drop the requests with the same tag that the new one covers. Otherwise adding the same content every night would
-  // leave one request per night.
-  const others = before.pinRequests.filter((other) => tagOf(other) !== tagOf(pinRequest) || !covers(pinRequest, other))
+  // Drop the requests with the same tag and CID version that the new one covers. Otherwise adding the same content
+  // every night would leave one request per night.
+  const isAlike = (other: PinRequest): boolean =>
+    tagOf(other) === tagOf(pinRequest) && cidVersionOf(before, other) === cidVersionOf(before, pinRequest)
+  const others = before.pinRequests.filter((other) => !isAlike(other) || !covers(pinRequest, other))
   if (others.length >= pinLimits.requestsMax)
     throw new PinsError(
       'COPIES_INVALID',
@@ -331,6 +344,34 @@ export function turnsOf(id: string): { stem: string; turns: number } {
 /** The tag that a pin request was made with; its ID is then `TAG~abc`. */
 export function tagOf({ id }: Pick<PinRequest, 'id'>): string | undefined {
   return id.includes('~') ? id.slice(0, id.indexOf('~')) : undefined
+}
+
+const statedVersion = /:([01])/
+
+/**
+ * Appends the CID version to a request ID, if the content has two CIDs. A field would not do: members before 0.6.0
+ * drop unknown fields when they rewrite a record.
+ */
+export function withCidVersion(id: string, cid: CID): string {
+  return otherVersionOf(cid) ? `${id}:${cid.version}` : id
+}
+
+/** The version of the CID that a request was made for. If its ID states none, that of the record's CID. */
+export function cidVersionOf(pin: Pick<Pin, 'cid'>, { id }: Pick<PinRequest, 'id'>): number {
+  const stated = statedVersion.exec(id)
+  return stated ? Number(stated[1]) : recordedVersion(pin)
+}
+
+const recordedVersion = ({ cid }: Pick<Pin, 'cid'>): number => (cid.startsWith('Qm') ? 0 : 1)
+
+/** The CID under which the content is pinned, and a second one if it is pinned under both versions. */
+export function cidsOf(pin: Pin): { cid: string; alsoAs?: string } {
+  const versions = new Set(effectiveRequests(pin).map((pinRequest) => cidVersionOf(pin, pinRequest)))
+  const hasRecorded = versions.delete(recordedVersion(pin))
+  const other = versions.size > 0 ? otherVersionOf(CID.parse(pin.cid))?.toString() : undefined
+  if (other === undefined) return { cid: pin.cid }
+
+  return hasRecorded ? { cid: pin.cid, alsoAs: other } : { cid: other }
 }
 
 export function isRemoved({ id }: Pick<PinRequest, 'id'>): boolean {

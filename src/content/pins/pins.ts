@@ -54,7 +54,8 @@ import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import type { PassedTime } from './retention.ts'
 import { waitingAnywhere } from './shortage.ts'
-import { infoOf } from './status.ts'
+import { infoOf, overruledBy } from './status.ts'
+import { trashOf } from './trash.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 import { type GroupState, holdersOf } from './verdict.ts'
 
@@ -105,12 +106,18 @@ export class Pins implements AsyncDisposable {
    * took effect after all. Throws COPIES_INVALID.
    */
   async pin(cid: CID, options: PinOptions): Promise<PinInfo> {
-    return await this.#statusAfter(await addPin(this.#parts, cid, options), options.signal)
+    const { copies, expiresMs, signal } = options
+    const endsMs = expiresMs === undefined ? undefined : Math.round(this.#parts.time.atMs(expiresMs))
+    const pin = await addPin(this.#parts, cid, options)
+
+    return { ...(await this.#statusAfter(pin, signal)), ...overruledBy(pin, { copies, endsMs }) }
   }
 
   /** Writes a record for a root that is kept here already. */
   async register(cid: CID, { signal }: Abortable): Promise<void> {
-    await this.pin(cid, { sizeBytes: await this.#parts.measure(cid, { signal }), signal })
+    const versions = this.#parts.roots.versionsOf?.(cid) ?? [cid]
+    const sizeBytes = await this.#parts.measure(cid, { signal })
+    for (const version of versions) await this.pin(version, { sizeBytes, signal })
   }
 
   /**
@@ -121,10 +128,17 @@ export class Pins implements AsyncDisposable {
     return unpin(this.#parts, cid, options)
   }
 
-  /** True if only the trash keeps the content. */
+  /** True if only the trash keeps the content, or its pin has ended and the copy here is about to be released. */
   async isRemoved(cid: CID, options: Abortable = {}): Promise<boolean> {
-    const pin = pinOf(await this.#parts.records.get(pinKey(cid), options))
-    return pin !== undefined && isTrash(pin)
+    const { records, holdings } = this.#parts
+    const key = pinKey(cid)
+    const pin = pinOf(await records.get(key, options))
+    if (!pin || isWanted(pin)) return false
+
+    // The own copy may have a new request that has not reached the record yet.
+    const own = holdings.ownPin(key)
+    const isEnding = own ? !isWanted(mergePins(pin, own)) : holdings.copyUnder(cid) !== undefined
+    return isTrash(pin) || isEnding
   }
 
   /**
@@ -285,7 +299,8 @@ export class Pins implements AsyncDisposable {
       )
       for (const entry of entries) {
         const known = told.get(entry.key)
-        const pin = known ? decodePinOf(entry.key, known.pin) : pinOf(entry)
+        const whole = known ? decodePinOf(entry.key, known.pin) : pinOf(entry)
+        const pin = whole && removed ? trashOf(whole) : whole
         if (pin && (removed ? isTrash(pin) : isWanted(pin))) yield (await this.#describe(pin, known, signal)).info
       }
       if (next === undefined) break

@@ -69,6 +69,8 @@ export interface PinRecords {
 /** The roots that this peer's store must not collect. */
 export interface Roots {
   has(cid: CID): boolean
+  /** The CIDs under which a root was added: two if it was added under both versions, with `keepsOtherVersion`. */
+  versionsOf?(cid: CID): CID[]
   /** All roots, in no particular order. */
   list(): Iterable<CID>
   /**

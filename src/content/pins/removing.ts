@@ -6,16 +6,16 @@ import type { Abortable } from '../../base/abort.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import type { Parts } from './parts.ts'
-import { encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
+import { cidsOf, cidVersionOf, encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
 import type { PinRecord } from './ports.ts'
-import { removed, removedTag, restored } from './trash.ts'
+import { removedTag, removedVersion, restored, trashOf } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
 /** See `Pins.unpin`. */
 export async function unpin(
   deps: Parts,
   cid: CID,
-  { signal, isFinal = false, isAutomatic = false, tag }: UnpinOptions,
+  { signal, isFinal = false, isAutomatic = false, tag, onStillPinned }: UnpinOptions,
 ): Promise<boolean> {
   const { records, time, reconciler, holdings, history } = deps
   if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
@@ -25,15 +25,17 @@ export async function unpin(
   const kept = holdings.ownPin(key)
   const trashMs = isFinal ? 0 : deps.trashMs
   // Include local requests that have not reached the record yet, or they would revive the pin later.
-  const known = pin && kept ? mergePins(pin, kept) : (pin ?? kept)
+  const known = pin && kept ? { ...mergePins(pin, kept), cid: pin.cid } : (pin ?? kept)
   if (!known || (known.pinRequests.length === 0 && !kept))
     return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
   const after =
-    tag === undefined ? removed(known, time.nowMs(), trashMs) : removedTag(known, tag, time.nowMs(), trashMs)
+    tag === undefined
+      ? removedVersion(known, cid.version, time.nowMs(), trashMs)
+      : removedTag(known, tag, time.nowMs(), trashMs)
   if (after === known) return false
   // Release custody first, so that the command can be repeated if this fails.
-  if (releases) await history.releasePin(cid, known, trashMs, { signal })
+  if (releases && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
   if (known.pinRequests.length > 0) {
     await records.put(key, encodePin(after), { context: record.context, signal })
     await alignGroups(deps, after, signal)
@@ -42,15 +44,20 @@ export async function unpin(
   if (trashMs === 0 && after.pinRequests.length === 0 && holdings.ownPin(key) === kept)
     await holdings.removeOwn(key, { kind: 'ended' })
   reconciler.release([key])
+  if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
 }
 
 /** See `Pins.restore`. */
 export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Promise<boolean> {
   const { record, pin } = await recordOf(deps, cid, { signal })
-  if (!pin || isWanted(pin) || !isTrash(pin)) return false
+  if (!pin) return false
+
+  const hasVersion = trashOf(pin).pinRequests.some((pinRequest) => cidVersionOf(pin, pinRequest) === cid.version)
+  if (!hasVersion && !isTrash(pin)) return false
+
   if (deps.history.mayRelease) await deps.history.retainPin(cid, pin, { signal })
-  const after = restored(pin, deps.time.nowMs())
+  const after = restored(pin, deps.time.nowMs(), hasVersion ? cid.version : undefined)
   await deps.records.put(record.key, encodePin(after), { context: record.context, signal })
   await alignGroups(deps, after, signal)
   return true

@@ -5,7 +5,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { timeOf } from '../../core/units.ts'
 import type { CoordinatorReport, ReportedHolder } from './messages.ts'
-import { copiesOf, endOf, type Pin } from './pin.ts'
+import { cidsOf, copiesOf, endOf, type Pin } from './pin.ts'
 import { zonesIn } from './safety/tolerance.ts'
 import { holdersOf, isMoving, toleratedBy } from './verdict.ts'
 
@@ -26,7 +26,7 @@ export function infoOf(
   const why = report ? report.why : 'the machine that keeps track of the copies does not answer'
   const endMs = endOf(pin)
   return {
-    cid: pin.cid,
+    ...cidsOf(pin),
     copies,
     held: holders.length,
     holders,
@@ -43,4 +43,17 @@ export function infoOf(
     ...(pin.label?.name !== undefined && { label: pin.label.name }),
     ...(pin.label && { by: pin.label.by, since: timeOf(pin.label.atMs) }),
   }
+}
+
+/** The parts of a request that have no effect, because the most copies and the latest expiry of all requests apply. */
+export function overruledBy(
+  pin: Pin,
+  { copies, endsMs }: { copies: number | undefined; endsMs: number | undefined },
+): Pick<PinInfo, 'overruled'> {
+  const overruled: NonNullable<PinInfo['overruled']> = []
+  const lastEndMs = endOf(pin) ?? Number.POSITIVE_INFINITY
+  if (copies !== undefined && copies < copiesOf(pin)) overruled.push('copies')
+  if (endsMs !== undefined && endsMs < lastEndMs) overruled.push('expiry')
+
+  return overruled.length > 0 ? { overruled } : {}
 }

@@ -6,6 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/holdings.ts'
 import {
+  cidVersionOf,
   endOf,
   hasUnreadable,
   isRemoved,
@@ -28,6 +29,26 @@ function toTrash(pin: Pin, isOver: (pinRequest: PinRequest) => boolean, nowMs: n
 /** Moves all requests to the trash for `trashMs`, or ends them if that is 0. */
 export function removed(pin: Pin, nowMs: number, trashMs: number): Pin {
   return trashMs > 0 ? toTrash(pin, () => true, nowMs, nowMs + trashMs) : withoutRequests(pin, () => true, nowMs)
+}
+
+/**
+ * Like `removed`, but spares the requests for the other CID version if the content is pinned under both. Emptying the
+ * trash of one version spares the other too.
+ */
+export function removedVersion(pin: Pin, version: number, nowMs: number, trashMs: number): Pin {
+  const isMeant = (pinRequest: PinRequest): boolean => cidVersionOf(pin, pinRequest) === version
+  const active = pin.pinRequests.filter((pinRequest) => !isRemoved(pinRequest))
+  const removable = trashMs > 0 ? active : pin.pinRequests
+  if (active.every(isMeant) || !removable.some(isMeant)) return removed(pin, nowMs, trashMs)
+
+  return trashMs > 0 ? toTrash(pin, isMeant, nowMs, nowMs + trashMs) : withoutRequests(pin, isMeant, nowMs)
+}
+
+/** The part of a pin that can be restored: the requests for each CID version that only the trash has. */
+export function trashOf(pin: Pin): Pin {
+  const byVersion = Map.groupBy(pin.pinRequests, (pinRequest) => cidVersionOf(pin, pinRequest))
+  const trashed = [...byVersion.values()].filter((pinRequests) => isTrash({ pinRequests }))
+  return { ...pin, pinRequests: trashed.flat() }
 }
 
 /**
@@ -62,9 +83,11 @@ export function afterExpiry(pin: Pin, nowMs: number, trashMs: number, provenMs =
   return withoutRequests(trashMs > 0 ? toTrash(pin, isOver, nowMs, nowMs + trashMs) : pin, isOver, nowMs)
 }
 
-/** Takes the requests out of the trash. Their original expiry times are not restored. */
-export function restored(pin: Pin, nowMs: number): Pin {
-  return turned(pin, isRemoved, nowMs, undefined)
+/** Takes the requests out of the trash, or those for one CID version. Their original expiry times are not restored. */
+export function restored(pin: Pin, nowMs: number, version?: number): Pin {
+  const isMeant = (pinRequest: PinRequest): boolean =>
+    isRemoved(pinRequest) && (version === undefined || cidVersionOf(pin, pinRequest) === version)
+  return turned(pin, isMeant, nowMs, undefined)
 }
 
 /** Chooses replicas in the trash to evict in order to free `needBytes`, the earliest removed first. */

@@ -19,6 +19,8 @@ export interface Pin {
   recursive: boolean
   /** If set, only the DAG's linking blocks are kept, and not its raw leaves. */
   metadataOnly?: true
+  /** If set, the other version of `cid` is pinned too. */
+  hasBothVersions?: true
   /** Wall time, milliseconds since 1970. */
   addedMs: number
 }
@@ -50,7 +52,7 @@ export class GcRoots extends NamedRoots {
 
   /** Pins a CID, durably when this resolves. A lease must protect the blocks until then. */
   async add(cid: CID, { recursive }: { recursive: boolean }): Promise<void> {
-    const value = bytesOf(cid, recursive, this.#clock.nowMs())
+    const value = bytesOf(cid, recursive ? kinds.dag : kinds.block, this.#clock.nowMs())
     await this.#catalog.change(() => void this.#catalog.pins.put(keyOf(cid), value))
   }
 
@@ -85,7 +87,7 @@ export class GcRoots extends NamedRoots {
    * Sets and releases roots in one transaction. Throws STORE_FAILED if a root may not be released for this reason, and
    * passes on a guard's error. No root has changed in either case.
    */
-  async change({ edits, reason, subject, rows, writer, isDeferred }: RootsChange): Promise<void> {
+  async change({ edits, reason, subject, rows, writer, isDeferred, keepsOtherVersion }: RootsChange): Promise<void> {
     const { pins } = this.#catalog
     const present = edits.flatMap((edit) => this.#present(edit) ?? [])
     const leaving = present.filter(({ stays }) => !stays)
@@ -107,7 +109,8 @@ export class GcRoots extends NamedRoots {
       // Note the roots again: a collection that began while the writer was syncing files has cleared `#late`.
       if (writer) this.#noteLate(edits)
       for (const { name, root, metadataOnly } of edits) {
-        if (root) void pins.put(keyOf(name), bytesOf(root, true, this.#clock.nowMs(), metadataOnly))
+        const whole = keepsOtherVersion && this.#hasOtherVersion(name) ? kinds.bothVersions : kinds.dag
+        if (root) void pins.put(keyOf(name), bytesOf(root, metadataOnly ? kinds.metadata : whole, this.#clock.nowMs()))
         else void pins.remove(keyOf(name))
       }
       rows?.()
@@ -117,6 +120,13 @@ export class GcRoots extends NamedRoots {
     if (isDeferred) await this.#catalog.defer(work, edits.length + releases.length)
     else if (!writer) await this.#catalog.change(work)
     for (const { name } of leaving) this[typeof name === 'string' ? 'replaced' : 'removed']++
+  }
+
+  #hasOtherVersion(name: string | CID): boolean {
+    if (typeof name === 'string') return false
+
+    const pin = this.get(name)
+    return pin !== undefined && (pin.hasBothVersions || pin.cid.version !== name.version)
   }
 
   #noteLate(edits: readonly RootEdit[]): void {
@@ -170,8 +180,11 @@ export class GcRoots extends NamedRoots {
 /** The key of a pin begins with the CID version, 1. Keys of named roots begin with 0, and so sort first. */
 const firstPin = Uint8Array.of(1)
 
-function bytesOf(cid: CID, recursive: boolean, addedMs: number, metadataOnly = false): Uint8Array {
-  return Buffer.concat([varintBytes(metadataOnly ? 2 : recursive ? 1 : 0), varintBytes(addedMs), cid.bytes])
+/** What a root keeps. Releases before 0.6.0 read `bothVersions` as `dag`. */
+const kinds = { block: 0, dag: 1, metadata: 2, bothVersions: 3 }
+
+function bytesOf(cid: CID, kind: number, addedMs: number): Uint8Array {
+  return Buffer.concat([varintBytes(kind), varintBytes(addedMs), cid.bytes])
 }
 
 function keyOf(name: string | CID): Uint8Array {
@@ -180,13 +193,14 @@ function keyOf(name: string | CID): Uint8Array {
 }
 
 function parsePin(value: Uint8Array): Pin {
-  const { value: recursive, next } = readVarint(value, 0)
+  const { value: kind, next } = readVarint(value, 0)
   const { value: addedMs, next: at } = readVarint(value, next)
   // Copy the CID's bytes, because the database may reuse the memory of `value`.
   return {
     cid: CID.decode(new Uint8Array(value.subarray(at))),
-    recursive: recursive > 0,
+    recursive: kind !== kinds.block,
     addedMs,
-    ...(recursive === 2 && { metadataOnly: true }),
+    ...(kind === kinds.bothVersions && { hasBothVersions: true }),
+    ...(kind === kinds.metadata && { metadataOnly: true }),
   }
 }

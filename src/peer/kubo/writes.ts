@@ -135,11 +135,14 @@ export async function pinPath(context: RpcContext, path: string, label: string |
 }
 
 /** The pin at a path; undefined if there is none. */
-export async function pinAt(context: RpcContext, path: string): Promise<{ cid: CID; label: string } | undefined> {
+export async function pinAt(
+  context: RpcContext,
+  path: string,
+): Promise<{ cid: CID; label: string; hasBothVersions: boolean } | undefined> {
   const cid = await cidAt(asAnonymous(context), path)
   try {
-    const { label = '' } = await pinStatus(context.deps.pinning(), cid, context)
-    return { cid, label }
+    const { label = '', alsoAs } = await pinStatus(context.deps.pinning(), cid, context)
+    return { cid, label, hasBothVersions: alsoAs !== undefined }
   } catch (error) {
     if (codeOf(error) !== 'NOT_PINNED') throw error
     return undefined

@@ -14,6 +14,11 @@ import type { Announcer } from '../../network/routing/announcer.ts'
 export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
   return {
     has: (cid) => pins.get(cid) !== undefined,
+    versionsOf(cid) {
+      const pin = pins.get(cid)
+      if (!pin) return []
+      return pin.hasBothVersions ? [cid.toV0(), cid.toV1()] : [pin.cid]
+    },
     *list() {
       for (const { cid } of pins.list()) yield cid
     },
@@ -31,6 +36,7 @@ export function rootsOf(pins: Pick<GcRoots, 'get' | 'list' | 'change'>): Roots {
 export function announced(roots: Roots, announcer: Pick<Announcer, 'announce' | 'withdraw'>): Roots {
   return {
     has: (cid) => roots.has(cid),
+    versionsOf: (cid) => roots.versionsOf?.(cid) ?? [cid],
     list: () => roots.list(),
     async add(cid, more) {
       await roots.add(cid, more)

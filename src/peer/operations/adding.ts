@@ -63,7 +63,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
     ? await stream(deps, pins, source, options)
     : await store(deps, source, options, isPinned)
   // No lease is held while waiting for copies, or garbage collection could free little during that time.
-  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress })
+  const settled = await waitForCopies(pinning, cid, options, { signal, onProgress, pinned: kept })
   if (given.offload) await collect()
   return { cid: cid.toString(), ...added, ...copiesAdded(settled ?? kept) }
 }

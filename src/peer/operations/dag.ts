@@ -51,7 +51,7 @@ export class Dag {
       requireValidPinRequest(pinning, options)
       const block = blockOfValue(value)
       const pinned = await this.#pin(block, options)
-      const settled = await waitForCopies(pinning, block.cid, options, options)
+      const settled = await waitForCopies(pinning, block.cid, options, { ...options, pinned })
       if (options.offload) online.collectSoon()
       return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
     })

@@ -261,7 +261,7 @@ export class LocalPeer implements Peer {
         const label = defaultLabelOf(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
       })
-      return (await waitForCopies(this.#pinning, cid, options, kept)) ?? info
+      return (await waitForCopies(this.#pinning, cid, options, { ...kept, pinned: info })) ?? info
     })
   }
 

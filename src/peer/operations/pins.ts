@@ -16,6 +16,7 @@ import type { Pins } from '../../content/pins/pins.ts'
 import type { Roots } from '../../content/pins/ports.ts'
 import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
 import type { Store } from '../../content/store/open.ts'
+import { otherVersionOf } from '../../core/cid.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Progress } from '../../core/progress.ts'
@@ -90,7 +91,7 @@ export async function pinContent(
   const { signal } = options
   const pins = clusterPins(pinning)
   if (!pins) {
-    await rootsIn(pinning).add(cid, { edits: [], reason: superseded, writer: options.writer })
+    await rootsIn(pinning).add(cid, { edits: [], reason: superseded, writer: options.writer, keepsOtherVersion: true })
     const isForgotten = pinning.components?.members.standing === 'forgotten'
     const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
     return { ...localInfo(pinning, cid), ...(note && { note }) }
@@ -102,7 +103,7 @@ export async function pinContent(
   const pinned = await pins.pin(cid, { ...given, ...options })
   // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
   const status = (isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })) ?? pinned
-  return { ...status, ...noteOf(pinning, request, status) }
+  return withNotes(pinning, request, status, pinned)
 }
 
 /** The cluster's pins, if enough other members can take content while it is still being added; else undefined. */
@@ -145,7 +146,7 @@ export async function waitForCopies(
   pinning: PinningDeps,
   cid: CID,
   request: PinRequestOptions,
-  { signal, onProgress: report }: LongOptions,
+  { signal, onProgress: report, pinned }: LongOptions & { pinned?: PinInfo | undefined },
 ): Promise<PinInfo | undefined> {
   const pins = clusterPins(pinning)
   // Include the CID in the progress, so that a user who cancels the wait knows what has been pinned.
@@ -162,7 +163,7 @@ export async function waitForCopies(
   const status = request.offload
     ? await handOver(pinning, pins, { ...options, cid, count })
     : await pins.wait(cid, count, options)
-  return { ...status, ...noteOf(pinning, request, status) }
+  return withNotes(pinning, request, status, pinned)
 }
 
 // Waits until `count` other members have proven their copies, and then releases this peer's own. If this peer is also a
@@ -208,13 +209,37 @@ export async function unpinContent(
   { now = false, isAutomatic, signal }: Abortable & { now?: boolean | undefined; isAutomatic?: boolean },
 ): Promise<PinInfo> {
   const pins = clusterPins(pinning)
-  const wasRequested = (await pins?.unpin(cid, { isFinal: now, isAutomatic, signal })) ?? false
+  let info = unpinnedInfo(cid.toString())
+  const onStillPinned = (other: string): void => {
+    info = { ...info, ...stillPinned(other) }
+  }
+  if (await pins?.unpin(cid, { isFinal: now, isAutomatic, onStillPinned, signal })) return info
+  if (await pins?.isRemoved(cid, { signal })) throw notPinned(cid)
+
+  const other = otherLocalVersion(pinning, cid)
+  if (other) {
+    await rootsIn(pinning).add(other)
+    return { ...info, final: true, ...stillPinned(other.toString()) }
+  }
+
   // Remove the root here only if the pin is local. For a cluster pin, src/content/pins releases the copies, including
   // this peer's.
   const change = { edits: [], reason: { kind: 'withdrawn', isVoluntary: true } } as const
-  if (!wasRequested && ((await pins?.isRemoved(cid, { signal })) || !(await rootsIn(pinning).remove(cid, change))))
-    throw notPinned(cid)
-  return unpinnedInfo(cid.toString())
+  if (!(await rootsIn(pinning).remove(cid, change))) throw notPinned(cid)
+  return { ...info, final: true }
+}
+
+function stillPinned(alsoAs: string): Pick<PinInfo, 'alsoAs' | 'note'> {
+  return {
+    alsoAs,
+    note: `the content is still pinned under its other CID; '${commands.pinRm(alsoAs)}' unpins that too`,
+  }
+}
+
+/** The other version of `cid`, if both are local pins. */
+function otherLocalVersion(pinning: PinningDeps, cid: CID): CID | undefined {
+  const versions = rootsIn(pinning).versionsOf?.(cid) ?? []
+  return versions.length > 1 ? otherVersionOf(cid) : undefined
 }
 
 export function unpinnedInfo(cid: string): PinInfo {
@@ -242,11 +267,12 @@ export async function pinStatus(pinning: PinningDeps, cid: CID, options: Abortab
 }
 
 /** The fields about the pin in the result of `add`. */
-export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note'> {
+export function copiesAdded(info: PinInfo | undefined): Pick<Added, 'copies' | 'held' | 'note' | 'overruled'> {
   if (!info) return {}
   const note = info.note === undefined ? {} : { note: info.note }
+  const overruled = info.overruled && { overruled: info.overruled }
   // A size of null marks a local pin, which has no copies in the cluster to report.
-  return info.size === null ? note : { copies: info.copies, held: info.held, ...note }
+  return info.size === null ? note : { copies: info.copies, held: info.held, ...overruled, ...note }
 }
 
 /** Lists the cluster's pins, then the local-only ones. With `removed`, lists the pins that can be restored instead. */
@@ -260,8 +286,11 @@ export async function* listPins(
     alone.delete(CID.parse(status.cid).toV1().toString())
     yield status
   }
-  for (const cid of alone.values())
-    if (!(await clusterPins(pinning)?.isRemoved(cid, options))) yield localInfo(pinning, cid)
+  for (const cid of alone.values()) {
+    const isRemoved = await clusterPins(pinning)?.isRemoved(cid, options)
+    // The root may have been released since the listing began.
+    if (!isRemoved && rootsIn(pinning).has(cid)) yield localInfo(pinning, cid)
+  }
 }
 
 /** The cluster's pins; undefined if this peer is offline or not a member. */
@@ -280,9 +309,11 @@ function localInfo(pinning: PinningDeps, cid: CID): PinInfo {
   const alone = orphans?.some((orphan) => orphan.cid === cid.toString())
     ? `the cluster has no record of it; '${commands.pinOrphans()}' restores or releases it`
     : orphans && 'kept on this peer alone: the other members do not know of this pin yet'
+  const other = otherLocalVersion(pinning, cid)
   return {
     ...nowhere,
     cid: cid.toString(),
+    ...(other && { alsoAs: other.toString() }),
     copies: 1,
     held: here ? 1 : 0,
     holders,
@@ -312,6 +343,29 @@ function defaultOffloadCopies(pinning: PinningDeps): number {
 
 function noted(cid: CID, { note }: Progress): string {
   return note === undefined ? `${cid}` : `${cid}: ${note}`
+}
+
+/** Adds to a later status what the request that gave `pinned` did not achieve. */
+function withNotes(
+  pinning: PinningDeps,
+  request: PinRequestOptions,
+  status: PinInfo,
+  pinned: PinInfo | undefined,
+): PinInfo {
+  const notes = [pinned && overruledNote(request, pinned), noteOf(pinning, request, status).note]
+  const note = notes.filter((one) => one !== undefined).join('; ')
+  return { ...status, ...(pinned?.overruled && { overruled: pinned.overruled }), ...(note && { note }) }
+}
+
+function overruledNote({ copies }: PinRequestOptions, status: PinInfo): string | undefined {
+  const kept: string[] = []
+  if (status.overruled?.includes('copies')) kept.push(`keeps ${status.copies} copies instead of ${copies}`)
+  if (status.overruled?.includes('expiry'))
+    kept.push(status.expires === undefined ? 'does not expire' : `does not expire until ${status.expires}`)
+  if (kept.length === 0) return undefined
+
+  const removals = [status.cid, ...(status.alsoAs ? [status.alsoAs] : [])].map((cid) => `'${commands.pinRm(cid)}'`)
+  return `it was already pinned, and ${kept.join(' and ')}; to lower that, run ${removals.join(' and ')} and pin it again`
 }
 
 const ordinals = ['first', 'second', 'third']

@@ -7,6 +7,7 @@ import { finished } from 'node:stream/promises'
 import { after, test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { unpackTar } from 'modern-tar'
+import { CID } from 'multiformats/cid'
 import { bytesOf, clusterOf, eventually } from '../../twins/cluster.ts'
 import { clientOf, multipart, multipartType, serve, token } from './client.ts'
 import { tree, treeCids, wide, wideCids } from './vectors.ts'
@@ -180,4 +181,20 @@ test('no error repeats a secret, and failed logins never lock out the token', as
   for (let at = 0; at < 100 && answers.at(-1) !== 429; at++) answers.push((await guess(at)).status)
   assert.deepEqual([...new Set(answers)], [401, 429])
   assert.equal((await api.rpc('id'))[0].ID, cluster[0].id)
+})
+
+test('the two versions of a CID are listed, removed and updated separately', async () => {
+  const v0 = await api.add('pinned twice')
+  const v1 = CID.parse(v0).toV1().toString()
+  const versions = async () => (await pinned()).filter((cid) => cid === v0 || cid === v1)
+  await api.rpc(`pin/add?arg=${v1}`)
+  assert.deepEqual(await versions(), [v0, v1])
+
+  await api.rpc(`pin/rm?arg=${v1}&arg=${v1}`)
+  assert.deepEqual(await versions(), [v0])
+
+  for (const _round of [1, 2]) {
+    await api.rpc(`pin/update?arg=${v0}&arg=${v1}`)
+    assert.deepEqual(await versions(), [v1])
+  }
 })

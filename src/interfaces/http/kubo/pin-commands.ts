@@ -1,4 +1,5 @@
 // The pin commands of Kubo's RPC. They operate on the cluster's pins, which are all recursive.
+import type { CID } from 'multiformats/cid'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { pinAt, pinPath, unpin } from '../../../peer/kubo/writes.ts'
 import { type Call, type Command, several } from './command.ts'
@@ -23,7 +24,9 @@ export const pinCommands: Record<string, Command> = {
       call.options.onlyFlag('recursive', true)
       const pins = []
       for (const path of call.args) pins.push(await needPin(call, path, 'not pinned or pinned indirectly'))
-      for (const { cid } of pins) await unpin(call, cid)
+      // Remove each CID once: a second removal would take the pin of its other version.
+      const distinct = new Map(pins.map(({ cid }) => [cid.toString(), cid]))
+      for (const cid of distinct.values()) await unpin(call, cid)
       return { Pins: pins.map(({ cid }) => cid.toString()) }
     },
   },
@@ -35,7 +38,7 @@ export const pinCommands: Record<string, Command> = {
       const unpins = call.options.flag('unpin') ?? true
       const from = await needPin(call, call.args[0]!, "'from' cid was not recursively pinned already")
       const to = await pinPath(call, call.args[1]!, from.label)
-      if (unpins && !from.cid.toV1().equals(to.toV1())) await unpin(call, from.cid)
+      if (unpins && (await areTwoPins(call, from.cid, to))) await unpin(call, from.cid)
       return { Pins: [from.cid.toString(), to.toString()] }
     },
   },
@@ -75,7 +78,20 @@ async function* listed(call: Call): AsyncGenerator<{ cid: unknown; label?: strin
     if (isDirect) throw new NodeError('NOT_PINNED', `path '${path}' is not pinned`)
     yield await needPin(call, path, `path '${path}' is not pinned`)
   }
-  if (call.args.length === 0 && !isDirect) yield* call.deps.peer.pinList({ signal: call.signal })
+  if (call.args.length > 0 || isDirect) return
+
+  for await (const { cid, alsoAs, label } of call.deps.peer.pinList({ signal: call.signal })) {
+    yield { cid, label }
+    if (alsoAs) yield { cid: alsoAs, label }
+  }
+}
+
+/** False if unpinning `from` would unpin `to`. */
+async function areTwoPins(call: Call, from: CID, to: CID): Promise<boolean> {
+  if (!from.toV1().equals(to.toV1())) return true
+  if (from.version === to.version) return false
+
+  return (await pinAt(call, to.toString()))?.hasBothVersions === true
 }
 
 /** Returns the pin at `path`, or throws NOT_PINNED. `message` must be Kubo's own, because clients match on it. */
