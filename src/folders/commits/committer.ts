@@ -8,6 +8,7 @@ import * as folderAdvice from '../../advice/folders.ts'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { lazy } from '../../base/lazy.ts'
 import { Turns } from '../../base/turns.ts'
 import { PinsError } from '../../content/pins/errors.ts'
@@ -295,6 +296,7 @@ export class Committer {
       // replica.
       let early: Promise<void> | undefined
       const onChosen = (): void => {
+        // `adopt` is called again below, and its error then reaches the caller.
         early = adopt().catch(() => {})
       }
       const onOutvoted = (): void => {
@@ -305,7 +307,7 @@ export class Committer {
       if (isEntered) await adopt()
       return isEntered
     })
-    this.view.committing = committing.catch(() => {})
+    this.view.committing = committing.catch(handledElsewhere)
     return await committing.catch(unavailable)
   }
 
@@ -380,7 +382,7 @@ export class Committer {
     const { store, replication } = this.#folder
     const { covered } = replication.set
     const { wanted, voters } = this.#majority()
-    const state = covered && (await readState(store, covered, { signal }).catch(() => undefined))
+    const state = covered && (await readState(store, covered, { signal }).catch(missingBlock))
     const proven = state && (await replication.set.provenBy(wanted, state, { voters, signal }))
     return proven && { ...proven, state }
   }

@@ -3,6 +3,7 @@
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { RecordsError } from '../../content/records/errors.ts'
@@ -67,7 +68,7 @@ export class OrderedView {
           signal: stopped,
         }).catch(unavailable)
       })
-      this.#running = this.#next.catch(() => {})
+      this.#running = this.#next.catch(handledElsewhere)
     }
     return abortable(this.#next, signal)
   }

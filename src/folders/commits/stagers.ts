@@ -5,6 +5,7 @@ import * as historyAdvice from '../../advice/history.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { PinsError } from '../../content/pins/errors.ts'
 import type { Records } from '../../content/records/records.ts'
@@ -47,7 +48,7 @@ export async function nodesSince(
     for (const [digit, part] of parts.entries())
       if (part) await visit(part.cid, oldParts?.[digit]?.cid, below(at, digit), oldRoot)
     const directories = new Map(rows.flatMap(([name, row]) => (row.below ? [[name, row.below.names]] : [])))
-    const oldRows = await nodes.rowsOf(oldRoot, directories.keys()).catch(() => undefined)
+    const oldRows = await nodes.rowsOf(oldRoot, directories.keys()).catch(useFallback)
     for (const [name, names] of directories) {
       const oldNames = oldRows?.get(name)?.below?.names
       await visit(names, oldNames, '', oldNames)

@@ -5,6 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
@@ -95,7 +96,7 @@ class Copier {
     const [hidden, plain, { signal }] = [this.#target.store, this.#deps.store.readable, this.#parts]
     const fetch = (nodes: CID[]): Promise<void> => this.copy(nodes)
     const get = async (cid: CID): Promise<Block> => {
-      const here = await (hidden.has(cid) ? hidden : plain).get(cid, { signal }).catch(() => undefined)
+      const here = await (hidden.has(cid) ? hidden : plain).get(cid, { signal }).catch(missingBlock)
       return here ?? (await fetch([cid]).then(() => hidden.get(cid, { signal })))
     }
     const readable = { has: (cid: CID) => hidden.has(cid) || plain.has(cid), get }
@@ -121,7 +122,7 @@ class Copier {
     const { session, writer, signal } = this.#parts
     const elsewhere: CID[] = []
     await eachOf(blocks, conversionLimits.blocksAtOnce, async (cid) => {
-      const block = store.readable.has(cid) && (await store.readable.get(cid, { signal }).catch(() => undefined))
+      const block = store.readable.has(cid) && (await store.readable.get(cid, { signal }).catch(missingBlock))
       signal?.throwIfAborted()
       if (block) await this.#put(block)
       else elsewhere.push(cid)

@@ -95,6 +95,7 @@ async function moveProgress(
 ): Promise<void> {
   const roots = new StateRoots(target.store.pins, { id: target.id, writer: options.writer, keeps: keepsOf(options) })
   const { done } = roots
+  // Garbage collection may have deleted that state, which must not block the conversion.
   const block = done && (await (target.store.has(done) ? target.store : store).get(done).catch(() => undefined))
   if (!block) return await roots.leaveDisk()
   using lease = target.store.lease('making a folder private')

@@ -5,6 +5,7 @@ import * as syncAdvice from '../../advice/sync.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { times } from '../../core/times.ts'
@@ -144,7 +145,10 @@ export class Disk implements FolderDisk {
     const stopLosses = store.onLost((cid) => {
       storage.noteLoss()
       this.#activity?.note()
-      if (cid) this.#rehash.checkFilesAt(store.references.pathsOf(cid)).catch(() => {})
+      if (cid)
+        this.#rehash
+          .checkFilesAt(store.references.pathsOf(cid))
+          .catch(logged(this.#deps.log, 'schedule a check of damaged files'))
     })
     const stopChanges = state.onChange(() => {
       this.#wakePuller()
@@ -328,8 +332,9 @@ export class Disk implements FolderDisk {
     this.#closing.abort(new DOMException('the folder is being closed', 'AbortError'))
     await this.#passes.run(async () => this.#watchQueue.stop())
     await this.#puller[Symbol.asyncDispose]()
-    await this.#rehash.close().catch(() => {})
-    if (this.#scheduler.isScanned) await this.#deps.damage.close().catch(() => {})
+    await this.#rehash.close().catch(logged(this.#deps.log, 'store the progress of file checks'))
+    if (this.#scheduler.isScanned)
+      await this.#deps.damage.close().catch(logged(this.#deps.log, 'record that a folder was closed cleanly'))
   }
 
   /** Stops writes until the disk has been compared with the index, as after a crash. */
@@ -441,6 +446,7 @@ export class Disk implements FolderDisk {
       this.#paused = sentenceOf(error)
       // Stop the watcher, since another disk may be at this path when the folder resumes.
       this.#watchQueue.stop()
+      // The error only says that the root is unavailable, and the pause is already logged.
       if (!(await this.#root.require().catch(() => undefined))) {
         this.#isRecovered = false
         this.#scheduler.restart()

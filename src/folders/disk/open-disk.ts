@@ -3,6 +3,7 @@
 import { dirname, join, resolve } from 'node:path'
 import { withDeadline } from '../../base/abort.ts'
 import { silentMs } from '../../base/disk-calls.ts'
+import { logged } from '../../base/failures.ts'
 import { describe, makeFolders, realPath, rename, syncPath } from '../../content/files/system/disk.ts'
 import { readMounts } from '../../content/files/system/mounts.ts'
 import { times } from '../../core/times.ts'
@@ -88,12 +89,12 @@ async function finishRelocation(deps: DiskDeps, { id, path, shared }: DiskOption
  * Points the store's block locations to the moved files, which in a lean folder are the only local copy. A file that is
  * only at the old path keeps its locations, and is later copied from there.
  */
-async function moveLocations({ store }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
+async function moveLocations({ store, log }: DiskDeps, index: FileIndex, { from, to }: Relocation): Promise<void> {
   const located = index.all().filter(({ path }) => store.references.hasFile(join(from, path)))
   for (const some of groupsOf(located, folderLimits.editsAtOnce))
     await Promise.all(
       some.map(async ({ path, stat }) => {
-        const now = await describe(join(to, path)).catch(() => undefined)
+        const now = await describe(join(to, path)).catch(logged(log, 'examine a moved file'))
         if (now?.size === stat.sizeBytes) await store.references.move(join(from, path), join(to, path))
       }),
     )

@@ -6,6 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { AddRun } from '../../content/files/add/add-file.ts'
 import { Lanes } from '../../content/files/lanes.ts'
 import { leavesOf } from '../../content/files/read/read.ts'
@@ -222,7 +223,7 @@ export class Storage {
   /** The file's raw leaves, which can be read directly from the file; undefined if an inner node is missing. */
   async #leavesOf({ cid, sizeBytes }: Stored): Promise<ReferencedFile['blocks'] | undefined> {
     if (cid!.code === codecs.raw) return [{ cid: cid!, offset: 0, length: sizeBytes }]
-    const leaves = await Array.fromAsync(leavesOf(this.#deps.store, cid!, { skipRaw: true })).catch(() => undefined)
+    const leaves = await Array.fromAsync(leavesOf(this.#deps.store, cid!, { skipRaw: true })).catch(missingBlock)
     return leaves?.filter((leaf) => leaf.cid.code === codecs.raw)
   }
 }

@@ -3,15 +3,19 @@
 import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { folderLimits } from '../limits.ts'
 import type { SharedState } from '../state/state.ts'
 
 export class EarlierStates {
+  readonly #log: Log
   readonly #clock: Clock
   /** The states that are not merged yet, each with the monotonic time of its next attempt. */
   readonly #waiting = new Map<string, { root: CID; dueMs: number; attempts: number }>()
 
-  constructor(clock: Clock) {
+  constructor({ clock, log }: { clock: Clock; log: Log }) {
+    this.#log = log
     this.#clock = clock
   }
 
@@ -32,8 +36,8 @@ export class EarlierStates {
         const limitMs = folderLimits.absentHeadMs * Math.min(2 ** one.attempts, 16)
         await withDeadline(this.#clock, limitMs, 'fetching a state', join, { signal })
         this.#waiting.delete(key)
-      } catch {
-        signal.throwIfAborted()
+      } catch (error) {
+        loggedUnlessAborted(this.#log, 'fetch the state of a folder', signal)(error)
         one.dueMs = this.#clock.monotonicMs() + folderLimits.retryMs * 2 ** ++one.attempts
       }
     }

@@ -5,6 +5,8 @@ import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -17,6 +19,7 @@ import type { SharedState } from '../state/state.ts'
 import type { FolderDisk } from '../types.ts'
 
 interface Deps {
+  log: Log
   records: FolderRecords
   membership: Membership
   machine: () => string
@@ -91,7 +94,9 @@ export class HeadPublisher extends WakeableWorker {
       await this.#folder.replication.untilFetchable(signal)
       await this.step(signal)
     }
-    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
+    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(
+      logged(this.#deps.log, 'publish the state of a folder'),
+    )
   }
 
   /** Waits for a running publication and prevents further ones, which could make a closed folder appear open again. */
@@ -127,7 +132,9 @@ export class HeadPublisher extends WakeableWorker {
     this.#withheldSinceMs = Number.NEGATIVE_INFINITY
     const publish = (signal: AbortSignal): Promise<StepResult> =>
       abortable(this.step(signal, { isUrgent: true }), signal)
-    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(() => {})
+    await withDeadline(this.#deps.clock, folderLimits.publishMs, 'publishing a head', publish).catch(
+      logged(this.#deps.log, 'publish the state of a folder'),
+    )
     this.wake()
   }
 

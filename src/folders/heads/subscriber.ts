@@ -4,6 +4,7 @@ import { SharedWork, withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
@@ -97,7 +98,7 @@ export class HeadSubscriber extends WakeableWorker {
     this.#folder = folder
     this.#heads = heads
     this.#ids = ids
-    this.#earlier = new EarlierStates(deps.clock)
+    this.#earlier = new EarlierStates(deps)
   }
 
   status(): string {
@@ -340,7 +341,11 @@ export class HeadSubscriber extends WakeableWorker {
     // in a restore from a recovery kit, an unsigned state is better than none.
     const isLastResort = !state.cid && heads.every(({ peer }) => this.#hasLeft(peer))
     if (!isMissed || !(this.#deps.records.trustsGroups || isLastResort)) return []
-    return (await replication.set.heldStates({ signal }).catch(() => void signal.throwIfAborted())) ?? []
+    return (
+      (await replication.set
+        .heldStates({ signal })
+        .catch(loggedUnlessAborted(this.#deps.log, 'read a folder state from its holders', signal))) ?? []
+    )
   }
 
   /** Merges the states that members keep. They survive when a writer is lost or all machines have closed the folder. */

@@ -8,6 +8,7 @@ import { withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
@@ -294,7 +295,9 @@ export class OpenFolder implements AsyncDisposable {
     await this.mergeHeads(signal)
     if (!this.state.cid) return true
     const wait = (signal: AbortSignal): Promise<void> => this.replication.untilFetchable(signal)
-    await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(() => {})
+    await withDeadline(this.#deps.clock, folderLimits.copiesStalledMs, 'grouping', wait, { signal }).catch(
+      logged(this.#deps.log, 'group the blocks of a folder', signal),
+    )
     await this.publishNow(signal)
     return Boolean(this.replication.head().grouped)
   }

@@ -45,6 +45,7 @@ async function renamedSinceWritten(
   since: CID | undefined = roots.done,
 ): Promise<string[]> {
   if (!since || since.equals(cid)) return []
+  // Garbage collection may have deleted that state, and renames cannot be traced without it.
   const written = await readState(store, since).catch(() => undefined)
   if (!written) return []
   const paths = selected.flatMap(spellingsOf)

@@ -3,6 +3,7 @@
 // again. Blocks that are kept go into the folder's `HiddenStore`.
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Pool } from '../../content/pins/pool.ts'
 import { type Block, CoreError, keyOfBlock, requireKnownHash } from '../../core/block.ts'
@@ -189,7 +190,7 @@ class DecryptingSession implements FetchSession {
       else this.#ask(wanted, unavailable)
     }
     await eachOf(local, privateLimits.blocksAtOnce, async (wanted) => {
-      const sealed = await held.get(wanted.others[0]!, options).catch(() => undefined)
+      const sealed = await held.get(wanted.others[0]!, options).catch(missingBlock)
       if (this.#isClosed) return
       if (!sealed || !(await this.#deliver(wanted, sealed))) this.#ask(wanted, unavailable)
     })

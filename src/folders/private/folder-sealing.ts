@@ -4,6 +4,8 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
+import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Pool } from '../../content/pins/pool.ts'
 import type { Entry, Sealing } from '../../content/pins/ports.ts'
@@ -17,6 +19,7 @@ import type { HiddenStore } from './hidden-store.ts'
 import { privateLimits } from './limits.ts'
 
 export interface FolderSealingDeps {
+  log: Log
   pool: Pool
   table: Table
   store: HiddenStore
@@ -46,7 +49,7 @@ export class FolderSealing implements Sealing, Disposable {
     const { keys, aliases, store } = this.#deps
     const sealed: (Entry | undefined)[] = []
     await eachOf(entries.entries(), privateLimits.blocksAtOnce, async ([at, { cid }]) => {
-      const plain = await store.readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
+      const plain = await store.readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
       try {
         signal?.throwIfAborted()
         if (!plain) return
@@ -115,7 +118,9 @@ export class FolderSealing implements Sealing, Disposable {
     const { absent } = await pool.groups.probe([subject, ...earlier], options)
     for (const root of earlier)
       if (!absent.includes(root))
-        await this.index.addManifest(session, root, options).catch(() => options.signal?.throwIfAborted())
+        await this.index
+          .addManifest(session, root, options)
+          .catch(loggedUnlessAborted(this.#deps.log, 'read a manifest', options.signal))
     const block = absent.includes(subject) ? undefined : await session.get(subject, options)
     const plain = block && this.plainOf({ label: block.bytes })
     if (!plain) throw invalid('a state that cannot be read')

@@ -5,6 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { free } from '../../base/bytes.ts'
+import { missingBlock } from '../../base/failures.ts'
 import type { Aliases } from '../../content/store/aliases.ts'
 import { StoreError } from '../../content/store/errors.ts'
 import { Block, hiddenCode, isSealed, type LentMemory } from '../../core/block.ts'
@@ -74,7 +75,7 @@ export class SealedBlocks implements BlockStore {
 
   async canDerive(cid: CID): Promise<boolean> {
     const source = this.sourceOf(cid)
-    const plain = source && (await this.#deps.store.get(source.hidden, { isPassing: true }).catch(() => undefined))
+    const plain = source && (await this.#deps.store.get(source.hidden, { isPassing: true }).catch(missingBlock))
     plain?.memory?.release()
     return plain !== undefined
   }

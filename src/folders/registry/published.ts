@@ -3,6 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { directoryBlocks } from '../../content/files/unixfs/directory.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import type { BlockStore, Fetcher, FetchOptions, Membership } from '../../core/ports.ts'
@@ -14,6 +16,7 @@ import { readState } from '../state/state.ts'
 import type { FolderRecords } from './records.ts'
 
 interface Deps {
+  log: Log
   records: FolderRecords
   membership: Membership
   fetcher: Fetcher
@@ -41,15 +44,21 @@ export async function publishedStates(deps: Deps, ids: readonly string[], option
   return states[0]?.top ? states : await readStates(deps, await records.kept(ids, options), options)
 }
 
-async function readStates({ fetcher, clock }: Deps, roots: readonly CID[], options: FetchOptions): Promise<State[]> {
+async function readStates(
+  { fetcher, clock, log }: Deps,
+  roots: readonly CID[],
+  options: FetchOptions,
+): Promise<State[]> {
   if (roots.length === 0) return []
   await using session = fetcher.session(roots[0]!, undefined, options)
   const found: State[] = []
   const reads = roots.map(async (root) => found.push(await readState(session, root, options)))
-  await Promise.any(reads).catch(() => {})
+  await Promise.any(reads).catch(logged(log, 'fetch the state of a folder', options.signal))
   // Wait only briefly for the other states: the search for an offline machine's state is slow.
   const rest = (): Promise<unknown> => Promise.allSettled(reads)
-  await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(() => {})
+  await withDeadline(clock, folderLimits.absentHeadMs, 'fetching states', rest, options).catch(
+    logged(log, 'fetch the state of a folder', options.signal),
+  )
   options.signal?.throwIfAborted()
   return found.toSorted((a, b) => writesIn(b) - writesIn(a))
 }

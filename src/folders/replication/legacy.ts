@@ -8,6 +8,7 @@ import type { PinInfo, Replication } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
 import type { Clock } from '../../base/clock.ts'
+import { missingBlock } from '../../base/failures.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { MeasuredDag } from '../../content/files/read/dag.ts'
 import { Seen } from '../../content/files/read/dag.ts'
@@ -84,7 +85,7 @@ export async function hasWholeCopies(
 ): Promise<boolean> {
   const provers: PeerId[] = []
   for (const { peer, root, isWhole } of others) {
-    const its = isWhole ? await readState(store, root).catch(() => undefined) : undefined
+    const its = isWhole ? await readState(store, root).catch(missingBlock) : undefined
     if (its && includes(its, state)) provers.push(peer)
   }
   return await pins.pool.groups.areJustified([{ provers, needed: copies() - 1 }])
@@ -105,6 +106,7 @@ export async function legacyStatus(
   const expected = others.filter(({ peer }) => pins.awayMs(peer) < times.folderAwayMs)
   const hasAll = ({ isWhole, root }: Head): boolean => isWhole && cid?.equals(root) === true
   const having = new Set([...(roots.isWhole ? [self] : []), ...expected.filter(hasAll).map(({ peer }) => peer)])
+  // Holders that cannot be confirmed do not count as copies.
   const pin = cid && having.size < needed ? await pins.status(cid, { signal }).catch(() => undefined) : undefined
   signal?.throwIfAborted()
   for (const peer of pin?.holders ?? []) having.add(peer)

@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns } from '../../base/turns.ts'
@@ -131,7 +132,7 @@ export class Pushes implements AsyncDisposable {
     if (this.#series || (this.#hasUnreadableState && (this.author || this.#isClosed))) {
       this.#end()
       this.#checkpointing = withDeadline(clock, folderLimits.checkpointWaitMs, 'a checkpoint', untilProven).catch(
-        () => {},
+        logged(this.#deps.log, 'complete a checkpoint'),
       )
     }
     const checkpointing = this.#checkpointing

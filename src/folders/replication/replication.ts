@@ -5,6 +5,7 @@ import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
@@ -129,7 +130,7 @@ export class FolderReplication implements AsyncDisposable {
     const { store, clock } = this.#deps
     if (this.#isLegacy && (await hasWholeCopies(this.#folder, this.#deps, state))) return true
     const { covered } = this.set
-    const checked = covered && (await readState(store, covered).catch(() => undefined))
+    const checked = covered && (await readState(store, covered).catch(missingBlock))
     if (!checked || !includes(checked, state)) return false
     const [key, atMs] = [covered.toString(), clock.monotonicMs()]
     if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs)
@@ -153,7 +154,7 @@ export class FolderReplication implements AsyncDisposable {
     const refresh = (signal: AbortSignal): Promise<void> => this.#folder.refresh(signal)
     await withDeadline(this.#deps.clock, 1.5 * folderLimits.checkpointWaitMs, 'a checkpoint', refresh, {
       signal,
-    }).catch(() => signal?.throwIfAborted())
+    }).catch(loggedUnlessAborted(this.#deps.log, 'complete a checkpoint', signal))
   }
 
   async status(options: Abortable = {}): Promise<Replication> {

@@ -1,6 +1,7 @@
 // Watches a folder for mass deletions and rewrites, and keeps the state before one. It compares successive states, so it sees
 // changes from disks, S3, WebDAV and other machines alike, and it needs no correct clock for those made here.
 import * as historyAdvice from '../../advice/history.ts'
+import { logged, loggedUnlessAborted } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { hasSeen, keyOfDot } from '../map/entries.ts'
@@ -114,7 +115,9 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
 
   /** Examines the remaining states, so that the next process can resume from the checkpoints. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#turns.run(async () => (this.#isLoaded ? await this.#examine() : undefined)).catch(() => {})
+    await this.#turns
+      .run(async () => (this.#isLoaded ? await this.#examine() : undefined))
+      .catch(logged(this.#deps.log, 'look for mass changes'))
   }
 
   /** Queues the new state. Of the queued states, only the latest and those that end a run of additions are kept. */
@@ -160,7 +163,7 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (isPurge(before.state, now) && this.#window.losses < massLimits.smallFilesLeast) this.#window.checkpoints = []
     // Treat a failure as no losses: garbage collection may have deleted the earlier state.
     const ended = await endedBetween(this.#folder.state.nodes, { before: before.state.top, now: now.top }).catch(
-      () => [],
+      (error: unknown) => logged(this.#deps.log, 'look for mass changes')(error) ?? [],
     )
     if (this.#reported) {
       const { vector, extent } = this.#reported
@@ -187,7 +190,10 @@ export class MassWatch extends WakeableWorker implements AsyncDisposable {
     if (!start || (last && !isLate && !isOver(last.isOwn))) return
     // Record the suspicion before measuring, so that a failed measurement is retried.
     this.#suspicion = last ?? { atMs: nowMs, moved: 0, isOwn: true }
-    if (!last) await this.#snapshots.removals.refresh({ signal }).catch(() => signal.throwIfAborted())
+    if (!last)
+      await this.#snapshots.removals
+        .refresh({ signal })
+        .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', signal))
     const { loss, purged, lost } = await this.#measure(start, signal)
     const threshold = massThreshold(filesIn(start))
     if (lostOf(loss) - loss.restored < threshold) {

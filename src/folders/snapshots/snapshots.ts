@@ -3,6 +3,7 @@
 import * as historyAdvice from '../../advice/history.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
 import { equalRights, requireRight } from '../../core/rights.ts'
 import { counted, describeDuration } from '../../core/units.ts'
 import { FoldersError } from '../errors.ts'
@@ -84,7 +85,9 @@ export class FolderSnapshots {
   /** Reads the removals and applies them. If the record cannot be read, the cached removals apply. */
   async refresh(options: Abortable & { repairs?: boolean }): Promise<void> {
     if (!this.#folder.state.state.snapshots) return
-    await this.removals.refresh(options).catch(() => options.signal?.throwIfAborted())
+    await this.removals
+      .refresh(options)
+      .catch(loggedUnlessAborted(this.#deps.log, 'read the removals of snapshots', options.signal))
     await this.#applyRemovals(options)
   }
 

@@ -3,6 +3,7 @@
 import * as diskAdvice from '../../advice/disks.ts'
 import { withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { Log } from '../../base/log.ts'
 import { FilesError } from '../../content/files/errors.ts'
@@ -42,6 +43,7 @@ export class Headroom {
   readonly space: () => Promise<DiskSpace>
   /** Schedules a garbage collection. */
   readonly collect: () => void
+  readonly #log: Log
   readonly #clock: Clock
   readonly #store: Pick<Store, 'garbage' | 'gc'>
   readonly #pending: PendingWrites
@@ -57,6 +59,7 @@ export class Headroom {
     this.collect = collect
     this.space = space
     this.#clock = clock
+    this.#log = log
     this.refusals = new Listeners(log, 'the space for folders')
   }
 
@@ -110,6 +113,7 @@ export class Headroom {
     const wait = async (signal: AbortSignal): Promise<void> => {
       while (this.#replicaBytes > 0) await this.#pending.nextEnd({ signal })
     }
+    // After a timeout, the space is measured as it is.
     await withDeadline(this.#clock, replicasWaitMs, 'fetching replicas', wait).catch(() => {})
     await this.#read()
   }
@@ -124,7 +128,7 @@ export class Headroom {
     this.#collecting ??= this.#store.gc().finally(() => {
       this.#collecting = undefined
     })
-    await this.#collecting.catch(() => {})
+    await this.#collecting.catch(logged(this.#log, 'collect garbage'))
     await this.#read()
   }
 

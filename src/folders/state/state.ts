@@ -5,6 +5,7 @@
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { Breaks } from '../../base/breaks.ts'
+import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { Turns } from '../../base/turns.ts'
 import { FilesError } from '../../content/files/errors.ts'
@@ -317,7 +318,7 @@ export class SharedState implements FolderState {
   /** Rewrites the current state's block if it is missing or corrupt. */
   storeRoot(): Promise<void> {
     return this.#change({}, async ({ writer }) => {
-      if (this.#cid && !(await this.#deps.store.get(this.#cid).catch(() => undefined))) {
+      if (this.#cid && !(await this.#deps.store.get(this.#cid).catch(missingBlock))) {
         await writer.put(Block.of(codecs.dagCbor, encodeState(this.#state)))
         await writer.flush()
       }
@@ -411,7 +412,7 @@ export class SharedState implements FolderState {
   joinPushed(root: CID, blocks: readonly Block[], options: Abortable): Promise<void> {
     this.remote.requireSound(root)
     const joining = this.#join(root, new Map(blocks.map((block) => [keyOfBlock(block.cid), block])), options)
-    this.#pushed = joining.catch(() => {})
+    this.#pushed = joining.catch(handledElsewhere)
     return joining
   }
 

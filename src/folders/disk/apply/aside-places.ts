@@ -84,6 +84,7 @@ export class AsidePlaces {
     // No private directory protects the file here, so restrict its mode. Skip hard links, whose names share one mode.
     const now = await files.stat(place)
     if (parentOf(path) !== this.#topOf(path) && now?.kind === 'file' && !now.unsent?.includes('hard links'))
+      // Not every disk supports modes.
       await files.setAttributes(place, { mode: now.mode & 0o700 }).catch(() => {})
     return place
   }
@@ -125,6 +126,7 @@ export class AsidePlaces {
 
   /** Call after a file has left `place`. Removes the hidden directory if it is empty. */
   async vacated(place: string): Promise<void> {
+    // An empty hidden directory does no harm, and is used again.
     if (parentOf(place).endsWith(`/${hiddenName}`)) await this.#deps.files.removeFolder(parentOf(place)).catch(() => {})
   }
 

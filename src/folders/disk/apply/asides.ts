@@ -83,6 +83,7 @@ export class Asides {
       if (isThere) storage.check(storedAside(aside, found.place))
       const entry = index.get(path)
       if (isThere && entry?.tag !== tag) continue
+      // A path that cannot be examined is dropped from the index, so it cannot count as deleted.
       const now = await files.stat(root.at(path)).catch(() => undefined)
       const changes: IndexChange[] = !isThere ? [{ dropped: aside.file }] : now ? [] : [{ forget: path }]
       // The index may also have recorded a replacement that the disk lost in the crash, so the old file is back at its
@@ -222,6 +223,7 @@ export class Asides {
   async #isUnrecorded({ path, tag }: Aside): Promise<boolean> {
     const { index, files, root } = this.#deps
     const entry = index.get(path)
+    // If the path cannot be examined, the set-aside file is kept.
     return entry !== undefined && entry.tag === tag && !(await files.stat(root.at(path)).catch(() => undefined))
   }
 

@@ -1,6 +1,8 @@
 // Avoids storing a received file twice. Where the file system supports clones, the store replaces the fetched blocks with a clone of
 // the written file.
 import type { CID } from 'multiformats/cid'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { leavesOf } from '../../../content/files/read/read.ts'
 import { codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -15,7 +17,7 @@ interface Written {
 
 /** Calls `place` and, if that placed the file, replaces its blocks with a clone. Throws the errors of `place`. */
 export async function placeAndClone(
-  store: BlockStore,
+  { store, log }: { store: BlockStore; log: Log },
   { cid, sizeBytes, path }: Written,
   place: () => Promise<boolean>,
 ): Promise<boolean> {
@@ -25,8 +27,9 @@ export async function placeAndClone(
   // Clone first: once the file is placed, the user may change it.
   const clone = await writer.clone?.(path)
   const isPlaced = await place()
-  // Ignore a failure, since the store then still has the fetched blocks.
-  if (clone && isPlaced) await storeAsClone(clone, { store, writer, cid }).catch(() => {})
+  // After a failure, the store still has the fetched blocks.
+  if (clone && isPlaced)
+    await storeAsClone(clone, { store, writer, cid }).catch(logged(log, 'replace blocks with a clone'))
   return isPlaced
 }
 

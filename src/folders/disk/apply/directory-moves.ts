@@ -2,6 +2,7 @@
 // working directories. An inexact match is harmless: the puller afterwards corrects whatever differs.
 
 import { Breaks } from '../../../base/breaks.ts'
+import { logged } from '../../../base/failures.ts'
 import { platform } from '../../../base/platform.ts'
 import { requirePath } from '../../../content/files/write/names.ts'
 import { keyOfBlock } from '../../../core/block.ts'
@@ -60,6 +61,7 @@ export class DirectoryMoves {
         continue
       }
       if (isBusy(move.to)) continue
+      // Without the parent the move fails, and the files are written one by one instead.
       await parents.need(parentOf(move.to)).catch(() => {})
       const isMoved = await this.#carryOut(move, isBusy).catch((error: unknown) => {
         this.#deps.onUnrecorded()
@@ -158,7 +160,7 @@ export class DirectoryMoves {
       if (!(await this.#isSafe(move, entries, isBusy).catch(() => false))) return false
       // Record the intent first, or a crash would make the move look like the user's own.
       await index.write([{ moving: move }])
-      await files.rename(root.at(move.from), root.at(move.to)).catch(() => {})
+      await files.rename(root.at(move.from), root.at(move.to)).catch(logged(this.#deps.log, 'move a directory'))
       const deleted = entries.filter(({ entry }) => this.#deps.deletions.delayed.has(entry.path))
       await this.finish(entries)
       // Have locally deleted files scanned at their new paths. They are missing there, but no watcher event says so.
@@ -175,6 +177,7 @@ export class DirectoryMoves {
     const { files, index, root, storage, damage } = this.#deps
     const { from, to } = index.moving ?? {}
     if (from === undefined || to === undefined) return
+    // If the target cannot be examined, a later scan finds the move as it would find the user's own.
     const [top, now] = [index.get(from), await files.stat(root.at(to)).catch(() => undefined)]
     if (!top || now?.kind !== 'folder' || now.fingerprint !== top.stat.fingerprint)
       return await index.write([{ moving: undefined }])

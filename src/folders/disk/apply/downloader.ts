@@ -2,6 +2,7 @@
 // straight into that file and never into the store. Leaves that other local files contain are read from those files.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { Lru } from '../../../base/lru.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { type Block, codecs } from '../../../core/block.ts'
@@ -49,7 +50,7 @@ export class Downloader {
           return placer.place(wanted, { path, isSynced: !isSmall })
         })
         // The temporary file is unused if the path is up to date or another version is wanted.
-        if (!isPlaced) await files.remove(path).catch(() => {})
+        if (!isPlaced) await files.remove(path).catch(logged(this.#deps.log, 'delete a temporary file'))
       })
     }
     if (storage.isLean) {
@@ -73,7 +74,7 @@ export class Downloader {
     if (isHere) await state.fetchDag(item.cid, { signal })
     await write(isHere ? store : state.reader, async (path, place) => {
       if (!isHere) await state.fetchDag(item.cid, { signal })
-      return await placeAndClone(store, { ...item, path }, place)
+      return await placeAndClone(this.#deps, { ...item, path }, place)
     })
   }
 }

@@ -2,6 +2,8 @@
 // ignored files here, or while files were being written into it. A leftover is removed once it is empty, and its
 // ignored files follow a move. Only a local change inside it makes it shared again.
 import { sep } from 'node:path'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
 import type { MovedPath } from '../../ignore/moved-paths.ts'
@@ -17,6 +19,7 @@ import { databaseOf } from '../sqlite/journals.ts'
 import { isAsidePath } from './aside-places.ts'
 
 interface LeftoversDeps {
+  log: Log
   files: UserFiles
   index: FileIndex
   root: Root
@@ -126,6 +129,7 @@ export class Leftovers {
         path,
         left.map((one) => one.path),
       )
+      // A directory that cannot be listed does not count as empty, so it stays.
       const listed = await files.list(root.at(path)).catch(() => undefined)
       if (listed && listed.names.length + listed.misnamed.length === 0) empty.push(path)
     }
@@ -142,7 +146,7 @@ export class Leftovers {
 
   /** Moves the entries of `from` that would be ignored in `to`. Returns the ignored paths that stay behind. */
   async #follow(from: string, to: string, makeDirectory: MakeDirectory): Promise<MovedPath[]> {
-    const { files, index, root, exclusions, inspector } = this.#deps
+    const { files, index, root, exclusions, inspector, log } = this.#deps
     const { names } = await inspector.list(from).catch(() => ({ names: [] }))
     const left: MovedPath[] = []
     const vacated: string[] = []
@@ -157,7 +161,11 @@ export class Leftovers {
         if (isMoved) vacated.push(path)
         else left.push({ path, origin: target, isFolder })
       } else if (exclusions.ignores(path, isFolder)) left.push({ path, origin: target, isFolder })
-      else if (isFolder && !isMount && (await files.list(root.at(path)).catch(() => undefined))?.names.length) {
+      else if (
+        isFolder &&
+        !isMount &&
+        (await files.list(root.at(path)).catch(logged(log, 'list a directory')))?.names.length
+      ) {
         // Descend into this unindexed directory. It may contain only ignored files, and so was never shared.
         for (const inner of await this.#follow(path, target, makeDirectory)) left.push(inner)
         if (!index.get(path)) await files.removeFolder(root.at(path)).catch(() => false)

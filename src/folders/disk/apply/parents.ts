@@ -2,6 +2,7 @@
 // never follows a symbolic link.
 
 import type { Clock } from '../../../base/clock.ts'
+import { useFallback } from '../../../base/failures.ts'
 import type { Turns } from '../../../base/turns.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
@@ -144,7 +145,7 @@ export class Parents {
       const stat = await files
         .makeFolder(place)
         .then((isNew) => (isNew ? files.stat(place) : undefined))
-        .catch(() => undefined)
+        .catch(useFallback)
       if (stat?.kind !== 'folder') break
       chain.push({ path, stat })
     }

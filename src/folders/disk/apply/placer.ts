@@ -2,6 +2,7 @@
 // is never overwritten: it is exchanged with the new one or set aside, checked again, and restored if it has just
 // changed. The index records the move beforehand, so that a crash in between is not mistaken for a deletion.
 import { sleep } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { limits } from '../../../core/limits.ts'
@@ -122,6 +123,7 @@ export class Placer {
   async #placeAll(batch: Waiting[]): Promise<void> {
     const { index, root, files, readOnly, places, damage, storage } = this.#deps
     const placed = await this.#admit(batch)
+    // If the directory stays read-only, each write into it reports that.
     for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [parentOf(path), parent])))
       await readOnly.unlock(folder, parent).catch(() => {})
     const asides = placed.flatMap(({ aside }) => (aside ? [{ aside }] : []))
@@ -139,11 +141,16 @@ export class Placer {
     const changed = results.filter(({ changes }) => changes !== undefined)
     await using lanes = new Lanes(limits.filesInFlightMax, {})
     const directories = new Set(changed.map(({ one }) => parentOf(one.wanted.path)))
-    for (const folder of directories) await lanes.start(() => files.sync(root.at(folder)).catch(() => {}))
+    for (const folder of directories)
+      await lanes.start(() =>
+        files.sync(root.at(folder)).catch(logged(this.#deps.log, 'flush a directory to its disk')),
+      )
     await lanes.idle()
     // FUSE may ignore the sync of a directory. Syncing the file itself makes its new name durable too.
     const unsure = changed.filter(({ one }) => one.isMoved && one.volume.remote)
-    await files.syncAll(unsure.map(({ one }) => root.at(one.path))).catch(() => {})
+    await files
+      .syncAll(unsure.map(({ one }) => root.at(one.path)))
+      .catch(logged(this.#deps.log, 'flush files to their disk'))
     try {
       await storage.record(changed.flatMap((result) => this.#storedOf(result)))
       if (changed.length > 0)

@@ -4,6 +4,7 @@
 import { type Abortable, abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { platform } from '../../../base/platform.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
@@ -281,7 +282,7 @@ export class Puller implements AsyncDisposable {
     const all = [...this.#underWay.values()]
     for (const { stop } of all) stop.abort(new DOMException('the folder is being closed', 'AbortError'))
     await Promise.all(all.map(({ ended }) => ended))
-    await this.#parents.release().catch(() => {})
+    await this.#parents.release().catch(logged(this.#deps.log, 'restore the modes of directories'))
   }
 
   #isDone(): void {

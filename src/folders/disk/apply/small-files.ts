@@ -3,6 +3,8 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { textOf } from '../../../base/bytes.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { type Block, codecs } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
@@ -16,6 +18,7 @@ import { LeanReader, readLocal } from './downloader.ts'
 import type { Placer } from './placer.ts'
 
 export interface SmallFilesDeps {
+  log: Log
   files: UserFiles
   root: Root
   placer: Placer
@@ -38,7 +41,7 @@ export function isSmall(wanted: Wanted): wanted is SmallWanted {
 
 /** Fetches and places the files, and returns the errors by path. If the fetch fails, it throws and writes no file. */
 export async function pullSmallFiles(
-  { files, root, placer, state, store, storage, needFolder }: SmallFilesDeps,
+  { files, root, placer, state, store, storage, needFolder, log }: SmallFilesDeps,
   all: readonly SmallWanted[],
   { signal }: Abortable,
 ): Promise<Map<string, unknown>> {
@@ -59,7 +62,7 @@ export async function pullSmallFiles(
       isMoved = await placer.place(wanted, { path: temporary, isSynced: false })
     } finally {
       // The temporary file is unused if the path is up to date or another version is wanted.
-      if (!isMoved) await files.remove(temporary).catch(() => {})
+      if (!isMoved) await files.remove(temporary).catch(logged(log, 'delete a temporary file'))
     }
   }
   await files.writeAll(written, async (temporaries) => {

@@ -2,6 +2,7 @@
 // scans, and makes the result durable.
 
 import type { CID } from 'multiformats/cid'
+import { logged, useFallback } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -148,7 +149,10 @@ export class Steps {
     if (await files.removeFolder(root.at(path))) return true
     const { names } = await files.list(root.at(path)).catch(() => ({ names: [] }))
     if (names.length === 0 || !(await this.#areDisposable(path, names))) return false
-    for (const name of names) await files.remove(root.at(pathIn(path, name))).catch(() => {})
+    for (const name of names)
+      await files
+        .remove(root.at(pathIn(path, name)))
+        .catch(logged(this.#deps.log, 'delete the view settings of a directory'))
     return await files.removeFolder(root.at(path))
   }
 
@@ -220,7 +224,7 @@ export class Steps {
     if (item.type === 'folder' || journals.paths.length > 0 || volume.remote || !volume.stableInodes) return false
     const source = temporary?.path ?? places.beside(aside)
     if (item.type === 'link') await this.#makeLink(item.cid, path, source)
-    const staged = await places.moveFrom(source, aside).catch(() => undefined)
+    const staged = await places.moveFrom(source, aside).catch(useFallback)
     const fresh = await files.stat(staged ?? source)
     try {
       if (staged === undefined || !(await this.#swapIn(one, aside, staged))) return false

@@ -38,6 +38,7 @@ export async function countEvicted(clock: Clock, top: string, { signal }: Aborta
   const [ignores, needsStats, stats] = await Promise.all([
     rulesIn(top),
     mayHavePlaceholders(top),
+    // The count is an estimate. The folder reports unreadable paths once it is open.
     describe(top).catch(() => undefined),
   ])
   if (stats) lacksBlocks(stats)

@@ -115,6 +115,7 @@ export class Root {
     for (let folder = folders.pop(); folder !== undefined; folder = folders.pop())
       for (const { path, stat, isMount } of this.#index.in(folder)) {
         if (++examined > examinedMax) return false
+        // A path that cannot be examined is no evidence that this is the right directory.
         const now = await this.#files.stat(this.at(path)).catch(() => undefined)
         // A mount point is verified separately.
         if (isMount && now && byName) continue

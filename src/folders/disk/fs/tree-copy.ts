@@ -34,6 +34,7 @@ export class TreeCopy {
   async begin(options: Abortable): Promise<void> {
     await this.discard()
     await makeFolders(this.#staging)
+    // Not every disk supports modes.
     await fs.chmod(this.#staging, 0o700).catch(() => {})
     await this.#update(this.#from, this.#staging, options)
   }
@@ -96,6 +97,7 @@ export class TreeCopy {
       if (stats.isDirectory()) await fs.mkdir(target)
       else if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(source, 'buffer'), target)
       else await fs.copyFile(source, target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
+      // The new disk may support neither owners nor extended attributes.
       if (!stats.isSymbolicLink()) await inheritAttributes(source, target).catch(() => {})
       if (stats.isFile()) await fs.utimes(target, stats.atimeMs / 1_000, stats.mtimeMs / 1_000)
     } catch (error) {
@@ -115,6 +117,7 @@ export async function finishCopy(from: string, to: string): Promise<void> {
   if (await describe(staging)) {
     for (const name of await namesIn(staging))
       if (!(await describe(join(to, name)))) await fs.rename(join(staging, name), join(to, name))
+    // It stays if some of its names were taken at the target.
     await fs.rmdir(staging).catch(() => {})
     await syncPath(to)
   }
@@ -126,19 +129,24 @@ export async function finishCopy(from: string, to: string): Promise<void> {
  * because a read-only directory could not have been filled.
  */
 async function removeCopied(from: string, to: string): Promise<void> {
+  // An original stays unless both it and its copy can be examined.
   const [original, copy] = await Promise.all([from, to].map((path) => describe(path).catch(() => undefined)))
   if (!original || !copy || (original.mode & constants.S_IFMT) !== (copy.mode & constants.S_IFMT)) return
   if (!original.isDirectory()) {
     const stepMs = copy.mtimeMs % 10 === 0 ? 2_000 : 1
     const isSame = original.size === copy.size && Math.abs(original.mtimeMs - copy.mtimeMs) <= stepMs
-    if (isSame || original.isSymbolicLink()) await fs.unlink(from).catch(() => {})
+    if (isSame || original.isSymbolicLink()) await fs.unlink(from).catch(originalStays)
     return
   }
+  // Not every disk supports modes.
   await fs.chmod(to, original.mode & 0o7777).catch(() => {})
-  if (!(original.mode & 0o200)) await fs.chmod(from, original.mode | 0o200).catch(() => {})
+  if (!(original.mode & 0o200)) await fs.chmod(from, original.mode | 0o200).catch(originalStays)
   for (const name of await namesIn(from).catch(() => [])) await removeCopied(join(from, name), join(to, name))
-  await fs.rmdir(from).catch(() => {})
+  await fs.rmdir(from).catch(originalStays)
 }
+
+/** The result of the move tells the user that files are left in the old directory. */
+function originalStays(): void {}
 
 export async function namesIn(directory: string): Promise<string[]> {
   const { entries, misnamed } = await readFolder(directory)

@@ -6,6 +6,7 @@ import { lstat, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { onDisk } from '../../../base/disk-calls.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { useFallback } from '../../../base/failures.ts'
 import { platform } from '../../../base/platform.ts'
 import { countEvent, diskEvents } from '../../../content/files/system/disk-events.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -88,7 +89,7 @@ class WatchedTree implements Watcher {
   /** Watches all existing subdirectories. It is asynchronous, since listing a million files would block for seconds. */
   async #start(): Promise<void> {
     const unlisted: [Watched, string][] = [[this.#top, '']]
-    const device = await deviceCountingLinks(this.#root).catch(() => undefined)
+    const device = await deviceCountingLinks(this.#root).catch(useFallback)
     const list = async ([watched, path]: [Watched, string]): Promise<void> => {
       const listing = onDisk(this.#root, () => readdir(join(this.#root, path), { withFileTypes: true }))
       const entries = await listing.catch(unlessUnwatchable)

@@ -3,6 +3,7 @@
 // conflict copies as existing-files.ts decides. It deletes nothing, and can be repeated after a crash.
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { logged } from '../../../base/failures.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { AddRun } from '../../../content/files/add/add-file.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
@@ -59,6 +60,7 @@ export class Baseline {
   /** Records durably that a newly opened disk needs a baseline. */
   static async request({ table, files }: Pick<DiskParts, 'table' | 'files'>, options: DiskOptions): Promise<void> {
     if (!options.shared) return
+    // A directory that cannot be listed gets the full comparison.
     const isEmpty = (await files.list(options.path).catch(() => undefined))?.names.length === 0
     await table.write([{ put: pendingKey(options.id), value: Uint8Array.of(isEmpty ? 2 : 1) }])
   }
@@ -121,7 +123,8 @@ export class Baseline {
       }
       if (changes.length > 0) await index.write(changes)
     }
-    if (this.#unsynced.delete(directory)) await files.sync(root.at(directory)).catch(() => {})
+    if (this.#unsynced.delete(directory))
+      await files.sync(root.at(directory)).catch(logged(this.#deps.log, 'flush a directory to its disk'))
     return names
       .map((name) => pathIn(directory, name))
       .every((path) => held.has(path) || exclusions.has(path, false) || isUnversioned(index.get(path)))

@@ -149,6 +149,7 @@ export class CrashDamage {
     if (receivedAtMs === undefined || item.type !== 'file' || now.mtimeMs !== stat.mtimeMs) return false
     const place = this.#deps.root.at(path)
     if (now.sizeBytes < item.sizeBytes) return await this.isRemnant(place, item.cid, true).catch(() => false)
+    // An unreadable file is not taken for a remnant, so it is not replaced.
     return now.sizeBytes === item.sizeBytes && (await this.#zeroSectors(place).catch(() => undefined))?.all === true
   }
 
@@ -188,6 +189,7 @@ export class CrashDamage {
     const { files, root, index } = this.#deps
     const folder = parentOf(path)
     if (index.get(folder)?.isMount && !(await files.mountPoints()).has(root.at(folder))) return false
+    // If the directory cannot be examined, the one above it decides.
     const stat = await files.stat(root.at(folder)).catch(() => undefined)
     if (stat?.kind !== 'folder') return folder !== '' && (await this.#isLost(folder, receivedAtMs))
     // Do not trust a directory's time if the disk looks like FAT (no birth time, and a multiple of 10 ms). There it is

@@ -86,6 +86,7 @@ export class RollbackDetector {
     // Not awaited, so that the listing does not delay the start of watching.
     const names = files.list(root.path).then(
       (listed) => new Set(listed.names.map((name) => name.normalize())),
+      // The scan reports a root that cannot be listed.
       () => undefined,
     )
     this.#top = { stat: top, names }
@@ -201,6 +202,7 @@ export class RollbackDetector {
   async #nearest(path: string, cache: Map<string, FileStat | undefined>): Promise<FileStat | undefined> {
     const { files, root } = this.#deps
     if (!cache.has(path)) {
+      // If the directory cannot be examined, the one above it stands in for it.
       const stat = await files.stat(root.at(path)).catch(() => undefined)
       cache.set(
         path,

@@ -5,6 +5,7 @@
 import type { Abortable } from '../../../base/abort.ts'
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { Lanes } from '../../../content/files/lanes.ts'
 import { codecs } from '../../../core/block.ts'
@@ -497,9 +498,10 @@ export class Scanner {
     const isFresh = ({ stat, receivedAtMs }: IndexEntry) =>
       stat.kind === 'file' && !receivedAtMs && (stat.changedMs || stat.mtimeMs) > sinceMs
     const fresh = changes.flatMap((change) => ('entry' in change && isFresh(change.entry) ? [change.entry.path] : []))
-    await files.syncAll(fresh.map((path) => root.at(path))).catch(() => {})
+    await files.syncAll(fresh.map((path) => root.at(path))).catch(logged(this.#deps.log, 'flush files to their disk'))
     await using lanes = new Lanes(limits.filesInFlightMax, {})
-    for (const path of new Set(fresh.map(parentOf))) await lanes.start(() => files.sync(root.at(path)).catch(() => {}))
+    for (const path of new Set(fresh.map(parentOf)))
+      await lanes.start(() => files.sync(root.at(path)).catch(logged(this.#deps.log, 'flush a directory to its disk')))
     await lanes.idle()
   }
 }

@@ -184,6 +184,7 @@ export class Stubs {
   async #clueOf(stub: string, { changedMs }: FileStat): Promise<Stub['clue']> {
     const { files, root } = this.#deps
     if (changedMs <= this.#latestMs.atStart) return undefined
+    // Without a size, the name serves as the clue.
     const sizeBytes = await files.read(root.at(stub), stubBytesMax).then(evictedSize, () => undefined)
     return sizeBytes || nameOf(evictedBy(stub)!)
   }

@@ -2,6 +2,8 @@
 
 import * as syncAdvice from '../../../advice/sync.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { mayBeSameId } from '../../../content/files/system/file-id.ts'
 import { evictedBy } from '../../../content/files/system/placeholders.ts'
 import { isTemporary } from '../../../content/files/write/temporary.ts'
@@ -23,6 +25,7 @@ import type { Exclusions } from './exclusions.ts'
 import type { Stubs } from './stubs.ts'
 
 interface WalkDeps {
+  log: Log
   files: UserFiles
   index: FileIndex
   root: Root
@@ -165,7 +168,8 @@ export class Walk {
     this.#deps.reports.problems.delete(folder)
     for (const name of misnamed)
       this.#deps.reports.problems.set(pathIn(folder, name), 'its name is not UTF-8: rename it')
-    if (names.some(isTemporary)) await files.removeLeftovers(root.at(folder)).catch(() => {})
+    if (names.some(isTemporary))
+      await files.removeLeftovers(root.at(folder)).catch(logged(this.#deps.log, 'delete a temporary file'))
     return new Set(names)
   }
 
@@ -218,6 +222,7 @@ export class Walk {
     const { files, root, exclusions } = this.#deps
     const isFolder = !(now instanceof Error) && now?.kind === 'folder'
     if (!now || isTemporary(path) || exclusions.ignores(path, isFolder)) return false
+    // A directory that cannot be listed is assumed to have files.
     const listed = isFolder && (await files.list(root.at(path)).catch(() => undefined))
     if (!listed || listed.misnamed.length > 0) return true
     for (const below of listed.names.values().map((name) => pathIn(path, name)))
@@ -233,6 +238,7 @@ export class Walk {
     const { files, root, exclusions, index } = this.#deps
     // A directory that is queued for creation is not left over from a deletion.
     if (level === 0 && index.wanted(folder)?.item?.type === 'folder') return true
+    // A directory that cannot be listed is shared, and the scan reports it.
     const listed = await files.list(root.at(folder)).catch(() => undefined)
     if (!listed || level >= diskLimits.leftoverLevelsMax) return true
     if (listed.names.length + listed.misnamed.length === 0 && isUnversioned(index.get(folder), now))

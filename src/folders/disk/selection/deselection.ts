@@ -3,6 +3,7 @@
 // the same safeguards as remotely deleted ones. Tracking stops when only files that cannot be shared are left. A
 // send-only folder removes no files.
 import { Breaks } from '../../../base/breaks.ts'
+import { logged } from '../../../base/failures.ts'
 import type { StepResult } from '../../../base/worker.ts'
 import { times } from '../../../core/times.ts'
 import { folderLimits } from '../../limits.ts'
@@ -148,7 +149,9 @@ export class Deselection {
     const directories = await forgetUntracked(index, exclusions.selected)
     await index.write([{ selection: { only, tracked: only, hasUntrackedRows: false } }])
     // Deepest first. A directory that is not empty stays.
-    if (mode !== 'send') for (const path of directories.sort().reverse()) await this.#removeEmpty(path).catch(() => {})
+    if (mode !== 'send')
+      for (const path of directories.sort().reverse())
+        await this.#removeEmpty(path).catch(logged(this.#deps.log, 'remove a deselected directory'))
     return true
   }
 

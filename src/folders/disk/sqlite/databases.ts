@@ -51,6 +51,7 @@ export class Databases {
     const { files, root } = this.#deps
     const database = databaseOf(path)
     if (database === undefined) return false
+    // A path that cannot be examined cannot be read or written either, which is reported.
     const [own, base] = await Promise.all([at, root.at(database)].map((each) => files.stat(each).catch(() => {})))
     if (own && own.kind !== 'file') return false
     const file = own ? { sizeBytes: own.sizeBytes, header: () => this.#header(at) } : undefined
