@@ -163,6 +163,7 @@ export class Context {
     const theirs = api
       ? await remotePeer(api)
           .version({ signal: this.signal })
+          // The version only serves a warning.
           .catch(() => undefined)
       : running
     if (theirs === undefined || theirs === version || theirs.localeCompare(version, 'en', { numeric: true }) > 0) return

@@ -13,6 +13,7 @@ export type Target = 'place' | 'stream' | 'stdout'
 /** Throws OUTPUT_FAILED for a block device. */
 export async function targetAt(path: string): Promise<Target> {
   if (path === '-') return 'stdout'
+  // Writing to the path reports why it cannot be examined.
   const stats = await stat(path, { bigint: true }).catch(() => undefined)
   if (!stats) return 'place'
   // Recognize paths such as /dev/stdout here: in the running peer they would refer to that process's stdout.

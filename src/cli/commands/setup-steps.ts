@@ -125,6 +125,7 @@ async function ensureService(context: Context, isStorage: boolean): Promise<void
       `warning: no service manager runs here; add '${commands.inHome(context.customHome, commands.start())}' to this machine's startup programs`,
     )
   if (!enabled) output.say((await installService(context, { starts: false })).text)
+  // The service is installed already. Lingering may need rights that this user lacks.
   else if (starts === 'session') await autostart.run([(await autostart.need()).linger!]).catch(() => {})
   if (!(await isTaken(home))) await startService(context)
   else if (!enabled)

@@ -3,6 +3,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import type { Parts } from './parts.ts'
@@ -64,8 +65,11 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
 }
 
 /** Copies the pin's requests to its groups. If this fails, the pin's coordinator does it later. */
-async function alignGroups({ pinSets }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
-  if (pin.set) await pinSets.align(pin, pin.set, { signal }).catch(() => signal?.throwIfAborted())
+async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
+  if (pin.set)
+    await pinSets
+      .align(pin, pin.set, { signal })
+      .catch(loggedUnlessAborted(log, 'update the groups of a removed pin', signal))
 }
 
 /** Throws PINS_UNREACHED. */

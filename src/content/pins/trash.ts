@@ -3,6 +3,7 @@
 // keep the content just as long, and merging needs no special rule.
 
 import type { Abortable } from '../../base/abort.ts'
+import { logged } from '../../base/failures.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/holdings.ts'
 import {
@@ -109,8 +110,14 @@ export async function oldestTrash(deps: Context, needBytes: number, { signal }: 
  * Checks with the record that a replica is still not wanted, since its pin may have been restored without this peer's
  * knowledge. False if the record cannot be read.
  */
-async function isStillTrash({ records, holdings }: Context, held: Replica, { signal }: Abortable): Promise<boolean> {
-  const record = await records.get(held.key, { ownersOnly: true, signal }).catch(() => undefined)
+async function isStillTrash(
+  { records, holdings, log }: Context,
+  held: Replica,
+  { signal }: Abortable,
+): Promise<boolean> {
+  const record = await records
+    .get(held.key, { ownersOnly: true, signal })
+    .catch(logged(log, 'confirm a removal before a deletion', signal))
   signal?.throwIfAborted()
   if (!record || record.stale || hasUnreadable(record)) return false
   const pin = pinOf(record)

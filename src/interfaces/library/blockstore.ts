@@ -3,6 +3,7 @@
 import { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { abandoned } from '../../base/failures.ts'
 import { readAtMost } from '../../content/files/pull.ts'
 import { StoreError } from '../../content/store/errors.ts'
 import { Block, CoreError, isPrivateBlock } from '../../core/block.ts'
@@ -181,7 +182,7 @@ async function* inOrder<T>(items: AsyncIterable<unknown>, work: (item: unknown) 
     }
     for (const result of running) yield await result
   } finally {
-    iterator.return?.().catch(() => {})
+    iterator.return?.().catch(abandoned)
     await Promise.allSettled(running)
   }
 }

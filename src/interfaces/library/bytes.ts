@@ -4,6 +4,7 @@
 import { isReadable, Readable } from 'node:stream'
 import { isAnyArrayBuffer } from 'node:util/types'
 import { abortable } from '../../base/abort.ts'
+import { abandoned } from '../../base/failures.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { wrongArgument } from './errors.ts'
 
@@ -92,7 +93,7 @@ export function itemsFrom(value: unknown, what: string, signal: AbortSignal): As
       for (let item = await next(); !item.done; item = await next()) yield item.value
     } finally {
       // Not awaited: if the source hangs, its `return` would hang too.
-      Promise.try(async () => iterator.return?.()).catch(() => {})
+      Promise.try(async () => iterator.return?.()).catch(abandoned)
       // Destroy a Node.js stream on abort, unless it has a socket: an HTTP request still needs that for its response.
       if (signal.aborted && stream && !('socket' in stream)) stream.destroy()
     }

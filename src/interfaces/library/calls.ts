@@ -4,6 +4,7 @@
 import type { LongOptions, Operation } from '../../api/operation.ts'
 import type { Fields } from '../../api/schema.ts'
 import { CodedError } from '../../base/errors.ts'
+import { abandoned } from '../../base/failures.ts'
 import { readFields, readPositional, splitOptions } from './arguments.ts'
 import { hasMethod, holdErrors, ownCopy } from './bytes.ts'
 import { abortErrorOf, wrongArgument } from './errors.ts'
@@ -15,7 +16,7 @@ type Copy = (result: unknown) => unknown
 /** The abort reason when the caller closes or drops an iterator. It is not reported as an error. */
 const returned = new DOMException('the iterator was closed', 'AbortError')
 
-const abandoned = new FinalizationRegistry<LibraryCall>((call) => call.abort(returned))
+const collected = new FinalizationRegistry<LibraryCall>((call) => call.abort(returned))
 
 export class Calls {
   readonly #running = new Set<LibraryCall>()
@@ -64,7 +65,7 @@ function abortOnReturn(call: LibraryCall, generator: AsyncGenerator<unknown>): A
     call.abort(returned)
     return finish(value)
   }
-  abandoned.register(generator, call)
+  collected.register(generator, call)
   return generator
 }
 
@@ -157,7 +158,7 @@ class LibraryCall {
 
   #release(): void {
     for (const detach of this.#detachers.splice(0)) detach()
-    this.#released ??= Promise.try(() => this.#iterator?.return?.()).catch(() => {})
+    this.#released ??= Promise.try(() => this.#iterator?.return?.()).catch(abandoned)
   }
 
   /**

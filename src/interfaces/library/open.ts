@@ -141,6 +141,7 @@ function settingsFrom(options: Options, log: Log): Partial<Config> {
 function logFrom(log: unknown): AdjustableLog {
   if (log && Object(log) !== log) throw wrongArgument('log', 'an object such as console', log)
   const at = (level: LogLevel) => (sentence: string) => {
+    // There is nowhere left to report a failure of the log.
     if (log) Promise.try(() => (log as Partial<Log>)[level]?.(sentence)).catch(() => {})
   }
   return adjustableLog({ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }, 'debug')

@@ -109,6 +109,7 @@ export class Protocols {
     const streamsMax = 2 * protocolLimits.streamsMax
     const handling = this.#turns.run(id, () => admitting.handle(id, { streamsMax }, serve))
     handling.catch((error) => log.warn(`the handler of ${id} could not be registered: ${sentenceOf(error)}`))
+    // A failed registration was logged above, and leaves nothing to remove.
     return () => void this.#turns.run(id, async () => (await handling)()).catch(() => {})
   }
 }

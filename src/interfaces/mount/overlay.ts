@@ -1,5 +1,7 @@
 // The tree that a mount shows. A path that is open, in use or changed on this machine has a place in memory (`Place` in
 // inode.ts). All other paths are looked up in the local files and the folder (layers.ts).
+
+import { handledElsewhere } from '../../base/failures.ts'
 import { Lru } from '../../base/lru.ts'
 import { withAncestors } from '../../folders/map/moved-directories.ts'
 import { contentOf, type Inode, inodeOf, isBeingWritten, newInode, type Place, setInode } from './inode.ts'
@@ -49,7 +51,7 @@ export class Overlay {
       this.#moving = undefined
       this.noteCommit()
     })
-    this.#moving = moved.catch(() => {})
+    this.#moving = moved.catch(handledElsewhere)
     await moved
   }
 

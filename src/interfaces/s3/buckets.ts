@@ -1,6 +1,7 @@
 // Operations on buckets. A bucket is a folder of the cluster, so deleting one only moves that folder to the trash.
 
 import { codeOf } from '../../base/errors.ts'
+import { keepFirstError } from '../../base/failures.ts'
 import type { DocumentName } from '../../peer/buckets/objects.ts'
 import { childrenOf, element } from '../http/xml.ts'
 import { acceptPrivateAcl, privateAcl } from './acl.ts'
@@ -57,7 +58,7 @@ async function lockNewBucket(call: S3Call): Promise<void> {
     await (await call.bucket('write')).configure({ versioning: 'Enabled', hasLock: true })
   } catch (error) {
     // Undo the creation. If that fails too, a retry gets the error that the bucket exists without Object Lock.
-    await deleteBucket(call).catch(() => {})
+    await deleteBucket(call).catch(keepFirstError)
     throw error
   }
 }

@@ -1,6 +1,7 @@
 // Two load generators. A closed loop keeps a fixed number of operations in flight, and measures throughput. An open
 // loop starts operations at a fixed rate whether or not earlier ones have finished, and measures latency.
 import { type Clock, sleep } from '../../base/clock.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 
 const paceMs = 1
 
@@ -43,7 +44,7 @@ export async function openLoop(
     }
     const one = work().then(() => void tookMs.push(clock.monotonicMs() - dueMs))
     // Prevent an unhandled rejection. `Promise.all` below reports the failure.
-    one.catch(() => {})
+    one.catch(handledElsewhere)
     all.push(one)
     if (all.length - tookMs.length > unansweredMax)
       throw new Error(`too many requests are unanswered at ${perSecond.toFixed(0)} per second`)

@@ -49,6 +49,7 @@ export async function startPair(scope: AsyncDisposableStack, directory: string, 
 async function mountPoint({ scope, directory }: Pair): Promise<string> {
   const path = join(directory, 'mount')
   await mkdir(path)
+  // It may be unmounted already.
   scope.defer(async () => void (await run('fusermount3', ['-uz', path]).catch(() => {})))
   return path
 }
@@ -56,6 +57,7 @@ async function mountPoint({ scope, directory }: Pair): Promise<string> {
 export const mountPotluck: Mounter = async (pair) => {
   const path = await mountPoint(pair)
   await potluck(pair.laptop, 'mount', benchBucket, path)
+  // It may be unmounted already.
   pair.scope.defer(async () => void (await call(pair.laptop, 'mount/remove', { path, force: true }).catch(() => {})))
   return path
 }

@@ -169,6 +169,7 @@ async function work({ membership, records, table, echo }: BenchMember, what: Wor
 
 /** The latency of each watch notification. A missing notification counts as `waitMs`. */
 async function watched(count: number, waitMs: number): Promise<number[]> {
+  // Updates that are still missing are counted below.
   await until('all updates have arrived', async () => newsMs.length >= count, waitMs).catch(() => {})
   return [...newsMs, ...Array.from({ length: Math.max(0, count - newsMs.length) }, () => waitMs)]
 }

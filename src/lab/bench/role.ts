@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { extname, join } from 'node:path'
 import { abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import { heapFlags } from '../../peer/node/heap.ts'
 
 interface Failed {
@@ -29,7 +30,7 @@ export class Role<Command extends object, Answer extends object> implements Disp
     this.#gone = once(this.#child, 'exit').then(() => {
       throw new Error('a process of the benchmark ended early')
     })
-    this.#gone.catch(() => {})
+    this.#gone.catch(handledElsewhere)
   }
 
   get pid(): number | undefined {

@@ -8,6 +8,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { withDeadline } from '../../base/abort.ts'
 import { sleep, systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { abandoned, handledElsewhere } from '../../base/failures.ts'
 import { silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { memoryTable } from '../../content/store/memory.ts'
@@ -86,7 +87,7 @@ export class SwarmPeers implements AsyncDisposable {
       const waitMs = startedMs + step.atMs - systemClock.monotonicMs()
       if (waitMs > 0) await sleep(systemClock, waitMs)
       const one = this.#do(step)
-      one.catch(() => {})
+      one.catch(handledElsewhere)
       running.push(one)
     }
     return await Promise.all(running)
@@ -186,7 +187,7 @@ export class SwarmPeers implements AsyncDisposable {
     this.#hosts.delete(peer)
     // Drop all connections first, so that the orderly shutdown cannot notify other peers.
     host.changeSecrets(this.#secrets, { only: [] })
-    const closing = Promise.resolve(host[Symbol.asyncDispose]()).catch(() => {})
+    const closing = Promise.resolve(host[Symbol.asyncDispose]()).catch(abandoned)
     this.#closing.add(closing)
     void closing.then(() => this.#closing.delete(closing))
   }

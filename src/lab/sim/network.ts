@@ -3,6 +3,7 @@
 // After a kill, new dials and opens never return, because a dead process would not continue.
 
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
+import { abandoned } from '../../base/failures.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Channel, Connected, HandlerOptions, Network } from '../../core/ports.ts'
@@ -243,10 +244,7 @@ export class SimulatedNetwork implements Network, Host {
       if (stream) return stream.endOf(this)
     } catch (error) {
       // Abort the stream if it opens late. It would otherwise count against the connection's stream limit.
-      void opening.then(
-        (stream) => stream?.endOf(this).abort(new Error('nobody waits for this stream')),
-        () => {},
-      )
+      void opening.then((stream) => stream?.endOf(this).abort(new Error('nobody waits for this stream')), abandoned)
       options.signal?.throwIfAborted()
       throw new SimError('DIAL_FAILED', `cannot open a stream to ${peer}`, { retryable: true, cause: error })
     }

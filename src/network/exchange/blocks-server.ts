@@ -5,6 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { varintBytes } from '../../base/frames.ts'
 import { matches } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -73,9 +74,10 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
   let checks = 0
   const read = (cid: CID, size: number | undefined) => {
     // A block that cannot be read, for any reason, is reported as missing.
-    const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(() => undefined)
+    const bytes = size === undefined ? Promise.resolve(undefined) : loans.read(cid, size).catch(missingBlock)
     ahead.push({ size, bytes })
     if (size !== undefined && size <= limits.inlineBytesMax && checks++ < exchangeLimits.checkedBlocksMax)
+      // The store itself records and reports the damage that this read finds.
       void detectCorruption(deps, cid, bytes).catch(() => {})
   }
   const sendFirst = async () => {
@@ -184,7 +186,7 @@ class Answers {
       this.#loans.sent(pieces)
     })
     // Avoids an unhandled rejection. The next `flush`, `end` or `taken` reports the failure.
-    this.#writing.catch(() => {})
+    this.#writing.catch(handledElsewhere)
     await before
   }
 }

@@ -5,6 +5,7 @@ import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { FindProviders } from '../../core/ports.ts'
@@ -67,7 +68,7 @@ export class Discovery {
       onSearch()
       await this.#search(root, signal)
       onSearched()
-      do await sleep(clock, Math.max(againMs, pauseMs), signal).catch(() => {})
+      do await sleep(clock, Math.max(againMs, pauseMs), signal).catch(waitCancelled)
       while (!signal.aborted && !needsMore())
       for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
       pauseMs = onRepeat()
@@ -78,8 +79,8 @@ export class Discovery {
   async #waitForHints(): Promise<void> {
     const { clock, wants, signal } = this.#deps
     const ended = AbortSignal.any([signal, this.#hurry.signal])
-    await sleep(clock, exchangeLimits.hintHeadStartMs, ended).catch(() => {})
-    while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(() => {})
+    await sleep(clock, exchangeLimits.hintHeadStartMs, ended).catch(waitCancelled)
+    while (!ended.aborted && wants.size === 0) await sleep(clock, searchAgainFirstMs, ended).catch(waitCancelled)
   }
 
   /** Ends the hinted peers' head start. Called when a peer fails or all suppliers lack a block. */

@@ -4,6 +4,8 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { Block, keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, FetchReport } from '../../core/ports.ts'
@@ -11,6 +13,7 @@ import { exchangeLimits } from './limits.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 
 interface LastSupplierDeps {
+  log: Log
   store: BlockStore
   clock: Clock
   /** Opens a stream to a peer. Returns undefined for a peer that a search would not ask. */
@@ -76,7 +79,7 @@ export class LastSupplier implements AsyncDisposable {
     while (this.#uncached.size > 0) {
       const blocks = new Map(this.#uncached)
       // A failure is harmless: the next read fetches the block again.
-      await this.#cache(blocks.values()).catch(() => {})
+      await this.#cache(blocks.values()).catch(logged(this.#deps.log, 'cache fetched blocks'))
       for (const [key, { bytes }] of blocks) {
         this.#uncached.delete(key)
         this.#uncachedBytes -= bytes.byteLength

@@ -2,6 +2,7 @@
 // counts as missing, so the fetch requests it from other peers.
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../base/errors.ts'
+import { missingBlock } from '../../base/failures.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockStore, BlockWriter, Passing, Using } from '../../core/ports.ts'
 
@@ -14,7 +15,7 @@ export async function readLocalBlock(
 ): Promise<Block | undefined> {
   if (isCopied || !writer.touch(cid)) {
     // The block may exist only in a user's file, which can change at any time, so keeping it means copying it.
-    const block = store.has(cid) ? await store.get(cid, { signal }).catch(() => undefined) : undefined
+    const block = store.has(cid) ? await store.get(cid, { signal }).catch(missingBlock) : undefined
     signal?.throwIfAborted()
     if (block && isKept) await writer.put(block, { signal })
     return block
@@ -27,6 +28,6 @@ export async function readLocalBlock(
     // as missing, so that it is fetched.
     if (codeOf(error) !== 'NOT_FOUND') return undefined
     await writer.flush({ signal })
-    return await store.get(cid, { signal }).catch(() => undefined)
+    return await store.get(cid, { signal }).catch(missingBlock)
   }
 }

@@ -2,6 +2,7 @@
 // the same blocks, as when a folder writes a new file while the machine replicates it. Normally only one fetch requests
 // a block, and all that want it receive it.
 import type { CID } from 'multiformats/cid'
+import { handledElsewhere } from '../../base/failures.ts'
 import { type Block, keyOfBlock } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockWriter } from '../../core/ports.ts'
@@ -40,7 +41,7 @@ export class Unflushed {
 
   /** Flushes the writer. Never rejects, since the writer's next `put` reports a failure. */
   flush(): Promise<void> {
-    return this.#writer.flush().catch(() => {})
+    return this.#writer.flush().catch(handledElsewhere)
   }
 
   /** Flushes, and forgets the blocks that the previous call flushed. */

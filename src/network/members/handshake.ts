@@ -8,6 +8,7 @@ import { backOffMs, withJitter } from '../../base/backoff.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { eachOf } from '../../base/parallel.ts'
 import type { Random } from '../../base/random.ts'
@@ -161,7 +162,7 @@ export class Handshakes extends WakeableWorker {
       }
     }
     await withDeadline(clock, memberTimes.suspicionAfterSleepMs, 'connecting to members again', all, options).catch(
-      () => {},
+      logged(this.#deps.log, 'reconnect to members', options.signal),
     )
   }
 

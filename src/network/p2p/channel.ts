@@ -11,6 +11,7 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import { inParts } from '../../base/frames.ts'
 import { CoreError } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
@@ -88,7 +89,7 @@ export class StreamChannel implements Channel {
     signal?.throwIfAborted()
     const isFirst = this.#writesWaiting++ === 0
     const turn = isFirst ? this.#sendAll(pieces, signal) : this.#lastWrite.then(() => this.#sendAll(pieces, signal))
-    this.#lastWrite = turn.catch(() => {})
+    this.#lastWrite = turn.catch(handledElsewhere)
     await turn
   }
 

@@ -7,6 +7,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
@@ -287,6 +288,7 @@ function statusOf({
  * this peer's own PeerId.
  */
 async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promise<Multiaddr[]> {
+  // The peer store throws for a peer that it does not know.
   const former = await node.peerStore.get(node.peerId).catch(() => undefined)
   const self = plainPeerId(node.peerId)
   const told = bootstrap.map(parseAddress).filter((address) => peerOfAddress(address) === self)
@@ -295,6 +297,7 @@ async function formerAddresses(node: Libp2p, { bootstrap }: HostOptions): Promis
 
 async function findPeer(node: Libp2p, peer: PeerId, { signal }: Abortable = {}): Promise<KnownPeer | undefined> {
   const id = libp2pPeerId(peer)
+  // The peer store throws for a peer that it does not know.
   const stored = await node.peerStore.get(id).catch(() => undefined)
   const known = withoutLoopback(stored?.addresses.map(({ multiaddr }) => multiaddr) ?? [])
   const told = known.length > 0 ? known : await addressesInDht(node, id, { signal })
@@ -341,6 +344,7 @@ function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInf
 function autoDialerOf(deps: HostDeps & Pick<LocalParts, 'node' | 'network'>, options: HostOptions): AutoDialer {
   const { node, network, clock, random, log } = deps
   const isPrivate = options.network.kind === 'private'
+  // If the entry stays, the next dial is refused and removes it.
   const onOtherNetwork = (peer: PeerId) => void node.peerStore.delete(libp2pPeerId(peer)).catch(() => {})
   return new AutoDialer(
     { network, clock, random, log, onOtherNetwork },
@@ -386,7 +390,7 @@ function startAutoDialer(
 async function stopNode(node: Libp2p, clock: Clock, log: Log): Promise<void> {
   const limit = new AbortController()
   const stopping = node.stop()
-  const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(() => {})
+  const givenUp = sleep(clock, times.stopMs * 0.6, limit.signal).catch(waitCancelled)
   await Promise.race([stopping, givenUp]).catch((error) =>
     log.debug(`could not stop the network cleanly: ${sentenceOf(error)}`),
   )

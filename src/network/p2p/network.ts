@@ -219,6 +219,7 @@ export class Libp2pNetwork implements Network {
   // Picks a protocol that the peer supported last time, for use without negotiation. That saves a slow round trip on a
   // new relayed connection, which is already known to be alive. If none is known, returns all for negotiation.
   async #proposal(peer: PeerId, protocols: string[]): Promise<string[] | { optimistic: string }> {
+    // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
     const known = protocols.find((protocol) => stored?.protocols.includes(protocol))
     return known === undefined ? protocols : { optimistic: known }
@@ -256,6 +257,7 @@ export class Libp2pNetwork implements Network {
     const id = libp2pPeerId(peer)
     const open = this.#best(id)
     if (open && !open.limits) return open
+    // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(id).catch(() => undefined)
     const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
     const dialable = dialableAddresses(peer, [...addresses, ...known])

@@ -108,6 +108,7 @@ export class OwnCopy extends WakeableWorker {
       'looking for a copy of this peer',
       dial,
       signal ? { signal } : {},
+      // The dial is expected to fail. What it found is in `#answers`.
     ).catch(() => {})
     signal?.throwIfAborted()
     const answer = this.#answers.get(place)

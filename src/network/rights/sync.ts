@@ -6,6 +6,7 @@ import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { CoreError } from '../../core/block.ts'
@@ -95,7 +96,9 @@ export class LedgerSync extends WakeableWorker {
   async push(): Promise<void> {
     const all = (signal: AbortSignal): Promise<unknown> =>
       Promise.allSettled(this.#behind().map((peer) => this.syncWith(peer, { signal })))
-    await withDeadline(this.#deps.clock, ledgerTimes.pushMs, 'sending a change of rights', all).catch(() => {})
+    await withDeadline(this.#deps.clock, ledgerTimes.pushMs, 'sending a change of rights', all).catch(
+      logged(this.#deps.log, 'send a change of rights'),
+    )
   }
 
   async syncWith(peer: PeerId, options: Abortable): Promise<void> {

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
@@ -120,7 +121,7 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
 /** Queries hubs after the other sources' head start, or earlier if `others` resolves to false (nothing found). */
 async function* askHubs(deps: SearchDeps, cid: CID, others: Promise<boolean>, signal: AbortSignal) {
   const { controller, detach } = linkedController(signal)
-  const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(() => {})
+  const headStart = sleep(deps.clock, routingTimes.hubHeadStartMs, controller.signal).catch(waitCancelled)
   await Promise.race([headStart, others.then((isFound) => (isFound ? headStart : undefined))])
   detach()
   controller.abort()

@@ -138,6 +138,7 @@ export class Ipns extends WakeableWorker {
   async republish(name: PeerId, bytes: Uint8Array, { signal }: Abortable = {}): Promise<void> {
     const { dht, signer, clock } = this.#deps
     const given = await verifyIpnsRecord(bytes, name, { signer, nowMs: clock.nowMs() })
+    // If no other record is found, the given one is the newest.
     const known = await this.#newest(name, { signal }).catch(() => undefined)
     signal?.throwIfAborted()
     const newest = known && compareIpnsRecords(known, given) < 0 ? known : given

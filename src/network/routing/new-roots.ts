@@ -2,6 +2,7 @@
 // region by region, may be busy for a long time, and a user who has just added content may send its CID to a friend
 // right away. The queue is short: roots added in bulk, or not announced in time, are left to the far cheaper sweep.
 
+import { handledElsewhere } from '../../base/failures.ts'
 import type { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { limits } from '../../core/limits.ts'
@@ -56,7 +57,7 @@ export class NewRoots extends WakeableWorker {
   /** Queues a root while it is being written to the table. Settles like `added`, the promise of that write. */
   async add(position: Uint8Array, added: Promise<unknown>): Promise<void> {
     this.#spentUntilMs = Math.max(this.#spentUntilMs, this.#deps.clock.monotonicMs()) + newRootEveryMs
-    this.#waiting.push({ position, added: added.catch(() => {}) })
+    this.#waiting.push({ position, added: added.catch(handledElsewhere) })
     this.wake()
     await added
   }

@@ -9,6 +9,7 @@ import type { InstalledService, ServiceStatus } from '../../api/autostart.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { CheckResult } from '../../api/peer.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { keepFirstError } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
 import { failedCheck, passedCheck } from '../health/safety.ts'
@@ -131,7 +132,7 @@ export class Autostart {
       await this.run(enable)
     } catch (error) {
       // Remove a newly written service file, or `status` would report the service as installed.
-      if (isNew) await rm(file, { force: true }).catch(() => {})
+      if (isNew) await rm(file, { force: true }).catch(keepFirstError)
       throw new NodeError('SERVICE_FAILED', `the service was not installed: ${sentenceOf(error)}`, { cause: error })
     }
     const starts = await this.#starts(service, { isRefused: linger && !(await this.#succeeds(linger)) })

@@ -10,6 +10,7 @@ import type { Match } from '../../api/overview.ts'
 import type { Status } from '../../api/peer.ts'
 import { abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { abandoned } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { folderName } from '../../core/input/names.ts'
 import type { ChangeOptions } from '../../folders/ignore/protection.ts'
@@ -139,7 +140,7 @@ async function* untilAborted(content: unknown, signal: AbortSignal): AsyncGenera
     for (let next = await abortable(pieces.next(), signal); !next.done; next = await abortable(pieces.next(), signal))
       yield next.value
   } finally {
-    pieces.return?.().catch(() => {})
+    pieces.return?.().catch(abandoned)
   }
 }
 

@@ -5,6 +5,7 @@ import * as commands from '../../advice/commands.ts'
 import type { Pairing, UiOptions } from '../../api/devices.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
@@ -87,6 +88,7 @@ export class Devices implements Worker, AsyncDisposable {
   async serveWith(open: (request: ListenerRequest) => Promise<DeviceListener>): Promise<void> {
     const { keys } = this.#deps
     this.#open = open
+    // The check throws for a revoked device, after it has aborted its requests.
     keys.onChange = (id) => void (this.secretOf(id) && this.#check(id).catch(() => {}))
     await this.step()
     this.#loop = new WorkerLoop({ ...this.#deps, worker: this })
@@ -131,7 +133,7 @@ export class Devices implements Worker, AsyncDisposable {
         try {
           await this.#table.write([{ put: devicePrefix + id, value: secret }])
         } catch (error) {
-          await keys.remove(id).catch(() => {})
+          await keys.remove(id).catch(logged(log, 'remove the key of an unpaired device'))
           throw error
         }
         log.info(`the device '${name}' is paired`)

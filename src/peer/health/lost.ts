@@ -48,6 +48,7 @@ export async function lostFilesOfPin(
     }
   }
   async function* files(): AsyncGenerator<{ cid: CID; path: string }> {
+    // An unreadable root is reported as one lost file.
     const top = await resolvePath(reader, { root, path: [] }, options).catch(() => undefined)
     if (top?.type === 'directory') yield* filesIn(root, '')
     else yield { cid: root, path: label }

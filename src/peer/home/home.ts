@@ -5,6 +5,7 @@ import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { keepFirstError } from '../../base/failures.ts'
 import { whenFree } from '../../base/open-files.ts'
 import { platform } from '../../base/platform.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
@@ -89,6 +90,7 @@ export class Home {
   async exposesKeys(): Promise<boolean> {
     if (!platform.hasModes) return this.#lacksAccessList
     const modeOf = async (name: string): Promise<number> =>
+      // A key that does not exist exposes nothing.
       (await stat(this.at(name)).catch(() => undefined))?.mode ?? 0
     const keys = (await modeOf('identity.key')) | (await modeOf('cluster.key'))
     return (keys & 0o044) !== 0 && ((await modeOf('.')) & 0o011) !== 0
@@ -208,7 +210,7 @@ export class Home {
       await retry(() => rename(temporary, path))
       await syncDirectory(this.path)
     } catch (error) {
-      await rm(temporary, { force: true }).catch(() => {})
+      await rm(temporary, { force: true }).catch(keepFirstError)
       throw new NodeError('HOME_INVALID', `${path} cannot be written: ${sentenceOf(error)}`, { cause: error })
     }
     this.#requireSame?.()

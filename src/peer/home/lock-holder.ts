@@ -33,6 +33,7 @@ export async function thisProcess(): Promise<ProcessIdentity> {
   const [started = '', boot, namespace] = await Promise.all([
     startOf(process.pid),
     bootId(),
+    // Only Linux has this link.
     fs.readlink('/proc/self/ns/pid').catch(() => undefined),
   ])
   return { pid: process.pid, host: hostname(), started, ...(boot && namespace && { boot, namespace }) }
@@ -85,6 +86,7 @@ async function bootId(): Promise<string | undefined> {
 }
 
 async function readProc(path: string): Promise<string | undefined> {
+  // The process has ended, or is hidden from this user.
   return platform.hasLinuxCalls ? await fs.readFile(`/proc/${path}`, 'utf8').catch(() => undefined) : undefined
 }
 

@@ -31,6 +31,7 @@ export function removable(roots: Roots, environment: { withReserve<T>(work: () =
 export async function makeReserve({ home, random }: { home: Home; random: Random }): Promise<void> {
   const path = home.at(name)
   try {
+    // The reserve is usually just missing, and is created below.
     const present = await stat(path).catch(() => undefined)
     if (present?.size === reserves.homeFileBytes) return
     if ((await home.space()).freeBytes < 2 * reserves.homeFileBytes) return

@@ -4,6 +4,7 @@ import * as commands from '../../advice/commands.ts'
 import type { KitCreated, KitInfo } from '../../api/kits.ts'
 import type { Peer } from '../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
+import { logged } from '../../base/failures.ts'
 import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { timeOf } from '../../core/units.ts'
@@ -66,7 +67,8 @@ async function create(deps: AccessDeps, preview: boolean | undefined, signal: Ab
   const { identity } = deps.environment.visitor(deps, seedOf({ secret }))
   const statement = (await ledger.record(() => ({ kind: 'kit', key: identity }), { isPushed: false }))!
   // The kit exists now, so its key must be shown even if the record cannot be written.
-  if (preview) await noteKitStored(online, kitIdOf(statement.id), false).catch(() => {})
+  if (preview)
+    await noteKitStored(online, kitIdOf(statement.id), false).catch(logged(deps.log, 'record the state of a kit'))
   const unreached = await distributeKeys(deps, signal)
   const holders = holdersOf(online)
   const addresses = holders.map(({ address }) => packAddress(address))

@@ -12,6 +12,8 @@ import type { PeerLinks } from '../../api/operations.ts'
 import { type Abortable, linkedController } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { loggedUnlessAborted } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
@@ -33,6 +35,7 @@ import type { Base, LinkReachability } from './reachability.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
 
 export interface LinksDeps extends ReceivingDeps {
+  log: Log
   store: Pick<Store, 'table' | 'pins'>
   reading: Pick<Reading, 'run'>
   operations: Operations
@@ -242,7 +245,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
     const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
-    await following.catch(() => signal.throwIfAborted())
+    await following.catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
   }
 
   /** Fetches the REF's current content, and stores its root together with the link that `linkFor` returns. */
@@ -291,6 +294,7 @@ export class Links extends WakeableWorker implements PeerLinks {
 
   /** The label of the pin with this CID; empty if there is none. */
   async #labelOf(cid: CID, options: Abortable): Promise<string> {
+    // A link works without a label.
     const status = await this.#deps.peer.online?.components.pins.status(cid, options).catch(() => undefined)
     return status?.label ?? ''
   }

@@ -4,6 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import { abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { missingBlock } from '../../base/failures.ts'
 import type { Block } from '../../core/block.ts'
 import type { BlockWriter, FetchSession, Lease } from '../../core/ports.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
@@ -99,7 +100,7 @@ export class BlockSource implements AsyncDisposable {
   async #stored(cid: CID, { signal }: Request): Promise<Block | undefined> {
     const { readable = this.#folder.store } = this.#folder.store
     if (!readable.has(cid)) return undefined
-    const reading = readable.get(cid, { signal, isPassing: true }).catch(() => undefined)
+    const reading = readable.get(cid, { signal, isPassing: true }).catch(missingBlock)
     try {
       return await withDeadline(this.#clock, readLimits.diskMs, 'reading a stored block', () => reading, { signal })
     } catch (error) {

@@ -56,6 +56,7 @@ export async function learnMachines(
   if (members.standing !== 'member' || typed.every(isKnown)) return
   const learn = async (signal: AbortSignal): Promise<void> => {
     for (let round = 1; ; round++) {
+      // The next round tries again.
       const unreached = await catchUp(cluster, clock, signal).catch(() => undefined)
       // Do not wait for names that never come: a storage machine gets none, and the oldest potluck publishes none.
       const areNamed =

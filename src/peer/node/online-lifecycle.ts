@@ -8,6 +8,7 @@ import { type Abortable, linkedController, withDeadline } from '../../base/abort
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere, logged } from '../../base/failures.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
@@ -61,7 +62,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     this.#defaultCapacity = this.#capacityOfDisks()
     this.onSetting('log.level', (changed) => deps.setLogLevel?.(changed['log.level']))
     // Listen for changes to the disks, because the removal of a disk can finish later, in the background.
-    deps.store.disks.changes.add(() => void this.followDisks().catch(() => {}))
+    deps.store.disks.changes.add(() => void this.followDisks().catch(logged(deps.log, 'apply a change of disks')))
   }
 
   /** The settings in force. */
@@ -164,6 +165,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     }
     sleep(clock, backOffMs(attempt, { firstMs: times.welcomeMs, mostMs: times.idleDiscoveryMs }), signal)
       .then(() => this.finishJoin(attempt + 1))
+      // `finishJoin` logs its own failures, so only the shutdown ends up here.
       .catch(() => {})
   }
 
@@ -371,7 +373,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       this.#stop.signal.throwIfAborted()
       return work()
     })
-    this.#last = turn.catch(() => {})
+    this.#last = turn.catch(handledElsewhere)
     return turn
   }
 
@@ -395,6 +397,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       const why = sentenceOf(error)
       if (why !== this.#failure) this.#deps.log.error(`this peer is offline, and keeps trying to go online: ${why}`)
       this.#failure = why
+      // Each attempt logs its own failure, so only the shutdown ends up here.
       void this.#tryAgain().catch(() => {})
     }
   }

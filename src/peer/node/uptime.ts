@@ -1,6 +1,8 @@
 // Estimates how much of the last two weeks this peer was running and awake, in order to suggest a `presence` setting.
 // It takes a sample every hour, until the user has set `presence`.
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
 import type { StepResult, Worker } from '../../base/worker.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { Table } from '../../core/ports.ts'
@@ -39,7 +41,7 @@ export function afterTick(before: Uptime | undefined, nowMs: number): Uptime {
 
 /** Samples the uptime. An idle peer keeps the totals in memory, and stores them when it is next active or stops. */
 export function uptimeWorker(
-  { table, clock, activity }: ActivityDeps & { table: Table; clock: Clock },
+  { table, clock, log, activity }: ActivityDeps & { table: Table; clock: Clock; log: Log },
   isWanted: () => boolean,
 ): Worker & AsyncDisposable {
   let unstored: Uptime | undefined
@@ -61,7 +63,7 @@ export function uptimeWorker(
     },
     async [Symbol.asyncDispose]() {
       stopListening?.()
-      await store().catch(() => {})
+      await store().catch(logged(log, 'store the uptime'))
     },
   }
 }

@@ -3,6 +3,7 @@
 // any of them can coordinate a repair or serve a recovery. The vault is opened when the ledger gets its first
 // statement, so it costs nothing in a cluster without roles or private folders.
 import { sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
 import { openPins, type Pins } from '../../content/pins/pins.ts'
@@ -66,7 +67,7 @@ export class VaultOpener implements AsyncDisposable {
     this.#stopListening = deps.ledger.onChange(() => {
       this.need().catch((error: unknown) => deps.log.warn(`private folders are not available: ${sentenceOf(error)}`))
     })
-    deps.ledger.whenApplied = async () => void (await this.#opening?.catch(() => {}))
+    deps.ledger.whenApplied = async () => void (await this.#opening?.catch(handledElsewhere))
   }
 
   static async open(deps: VaultDeps, settings: VaultSettings): Promise<VaultOpener> {
@@ -94,7 +95,7 @@ export class VaultOpener implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopListening()
-    await this.#opening?.catch(() => {})
+    await this.#opening?.catch(handledElsewhere)
     await this.#scope.close()
   }
 

@@ -3,6 +3,9 @@
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CID } from 'multiformats/cid'
+import { logged, useFallback } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
+import { silentLog } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { Turns } from '../../base/turns.ts'
 import { diskSpace } from '../../content/store/disk-space.ts'
@@ -11,39 +14,43 @@ import type { ThumbnailSize } from './sizes.ts'
 const diskBlockBytes = 4096
 
 export class DiskCache {
+  readonly #log: Log
   readonly #directory: string
   readonly #limits: { diskBytesMax: number; diskFreeBytesMin: number }
   readonly #writes = new Turns()
   /** File sizes by name, in LRU order. Loaded at the first write, so reads never wait for the directory listing. */
   #sizes: Lru<string, number> | undefined
 
-  constructor(directory: string, limits: { diskBytesMax: number; diskFreeBytesMin: number }) {
+  constructor(directory: string, limits: { diskBytesMax: number; diskFreeBytesMin: number }, log: Log = silentLog) {
+    this.#log = log
     this.#directory = directory
     this.#limits = limits
   }
 
   async get(cid: CID, size: ThumbnailSize): Promise<Uint8Array | undefined> {
     const name = nameOf(cid, size)
-    const bytes = await readFile(join(this.#directory, name)).catch(() => undefined)
+    const bytes = await readFile(join(this.#directory, name)).catch(useFallback)
     // Check the length in the WebP header. Files are not synced, so a power cut can leave them short or zeroed.
     if (!bytes || bytes.byteLength < 12 || bytes.readUInt32LE(4) !== bytes.byteLength - 8) return undefined
     this.#sizes?.get(name)
     return bytes
   }
 
-  /** Caches a thumbnail, unless the disk is nearly full. Errors are ignored. */
+  /** Caches a thumbnail, unless the disk is nearly full. Never rejects. */
   put(cid: CID, size: ThumbnailSize, bytes: Uint8Array): Promise<void> {
     return this.#writes.run(async () => {
       const [name, temporary] = [nameOf(cid, size), join(this.#directory, 'new')]
       try {
         // Do not create parent directories, or a home directory that was removed would be created again.
+        // It usually exists. After any other error, the next step fails too.
         await mkdir(this.#directory, { mode: 0o700 }).catch(() => {})
         if ((await diskSpace(this.#directory)).freeBytes < this.#limits.diskFreeBytesMin) return
         this.#sizes ??= await this.#load()
         await writeFile(temporary, bytes, { mode: 0o600 })
         await rename(temporary, join(this.#directory, name))
         for (const [evicted] of this.#sizes.set(name, bytes.byteLength)) await this.#remove(evicted)
-      } catch {
+      } catch (error) {
+        logged(this.#log, 'cache a thumbnail')(error)
         await this.#remove('new')
       }
     })
@@ -69,6 +76,7 @@ export class DiskCache {
     const sizes = new Lru<string, number>(this.#limits.diskBytesMax, weigh)
     const files: { name: string; size: number; mtimeMs: number }[] = []
     for (const name of await this.#names()) {
+      // The file was deleted meanwhile.
       const found = await stat(join(this.#directory, name)).catch(() => undefined)
       if (found) files.push({ name, size: found.size, mtimeMs: found.mtimeMs })
     }
@@ -83,7 +91,7 @@ export class DiskCache {
 
   async #remove(name: string): Promise<void> {
     this.#sizes?.delete(name)
-    await rm(join(this.#directory, name), { force: true }).catch(() => {})
+    await rm(join(this.#directory, name), { force: true }).catch(logged(this.#log, 'delete a thumbnail'))
   }
 }
 

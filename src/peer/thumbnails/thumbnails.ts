@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { CheckResult } from '../../api/peer.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { chore, type Worker } from '../../base/worker.ts'
 import { readFile } from '../../content/files/read/read.ts'
@@ -21,6 +22,7 @@ import { PrivateCache } from './private-cache.ts'
 import type { ThumbnailSize } from './sizes.ts'
 
 export interface ThumbnailsDeps {
+  log: Log
   clock: Clock
   home: { at(name: string): string }
   reading: Pick<Reading, 'run' | 'isHere'>
@@ -46,7 +48,7 @@ export class Thumbnails implements Worker, AsyncDisposable {
   constructor(deps: ThumbnailsDeps, decoder = new Decoder(deps)) {
     this.#deps = deps
     this.#decoder = decoder
-    this.#disk = deps.thumbnailCache ?? new DiskCache(deps.home.at('thumbnails'), limits)
+    this.#disk = deps.thumbnailCache ?? new DiskCache(deps.home.at('thumbnails'), limits, deps.log)
     this.#private = new PrivateCache(deps)
   }
 

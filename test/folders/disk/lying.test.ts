@@ -1,6 +1,7 @@
 // A member may report wrong metadata, by mistake or on purpose. That must not destroy copies, exhaust memory or grant privileges.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLog } from '../../../src/base/log.ts'
 import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import { limits } from '../../../src/core/limits.ts'
@@ -18,7 +19,11 @@ test('a received file stays in the store even if its reported size is wrong', as
   const block = raw(Buffer.alloc(4 * limits.inlineBytesMax, 'a'))
   const store = await openMemoryStore({ ...deps, disk: new MemoryDisk(), userFile: () => block.bytes })
   await putAll(store, [block])
-  await placeAndClone(store, { cid: block.cid, sizeBytes: 2 * limits.inlineBytesMax, path: '/a' }, async () => true)
+  await placeAndClone(
+    { store, log: silentLog },
+    { cid: block.cid, sizeBytes: 2 * limits.inlineBytesMax, path: '/a' },
+    async () => true,
+  )
   assert.ok(store.sharesBytes(block.cid))
   assert.deepEqual((await store.get(block.cid)).bytes, block.bytes)
 })

@@ -13,6 +13,7 @@ export function keepAwake(wanted) {
 
 function renew() {
   void lock?.then((held) => held?.release())
+  // Browsers may refuse the lock, as on low battery. The upload works without it.
   lock = isWanted && !document.hidden ? navigator.wakeLock?.request('screen').catch(() => undefined) : undefined
 }
 

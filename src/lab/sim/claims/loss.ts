@@ -1,8 +1,10 @@
 // Tests a machine's claim (here, an assurance to the user) that the data would survive the loss of some machines.
 // Destroys those machines, restores with only the means that a user would have, and compares the result with what the
 // users wrote.
+
 import { sentenceOf } from '../../../base/errors.ts'
 import { Block, codecs } from '../../../core/block.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { destroyedTexts, lacksOnlyDestroyed } from './destroyed.ts'
@@ -28,7 +30,7 @@ export async function isClaimed({ papers }: ClaimsWorkload, peer: Peer, kind: Cl
       return ['nothing', 'access'].includes((await local.overview.risk(undefined, { ...options, zone })).verdict)
     }
     if (kind === 'status') {
-      await local.folders.scan(name, options).catch(() => {})
+      await local.folders.scan(name, options).catch(mayFailUnderFaults)
       return (await local.status(options)).findings!.length === 0
     }
     const kit = papers.findLast((paper) => paper.kind === 'kit')

@@ -4,6 +4,7 @@
 
 import type { FindingInfo } from '../../../api/findings.ts'
 import { storeTimes } from '../../../content/store/limits.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { addDisks, loseDisk } from '../peer/data-disks.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
@@ -179,11 +180,7 @@ export class ClaimsRun {
     if (remedy?.action === 'giveSpace' && claims.friend.capacity < roomyBytes)
       this.#setCapacity(claims.friend, roomyBytes)
     if (remedy?.action === 'keepWhole' && claims.machines.get(claims.laptop.name).role !== 'bare')
-      await this.#runUntilDone(
-        programOf(claims.laptop)
-          .configure(folder, 'whole')
-          .catch(() => {}),
-      )
+      await this.#runUntilDone(programOf(claims.laptop).configure(folder, 'whole').catch(mayFailUnderFaults))
   }
 
   async #checkQuiet(): Promise<void> {

@@ -1,7 +1,9 @@
 // Cuts the power to a house right after a write is acknowledged, and restarts only one of its machines. All data that
 // this machine had made durable must be available after `recover`, or after a restore from this machine with the
 // printed key. The friend's machine is in another house, and keeps running.
+
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { World } from '../peer/world.ts'
 import { pick } from '../random.ts'
@@ -30,7 +32,7 @@ export async function testSurvivor(world: World, claims: ClaimsWorkload): Promis
   const files = claims.expected()
   if (way === 'recover') {
     // Start one more write for the power cut to interrupt. It may be lost, but earlier writes must survive.
-    upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(() => {})
+    upload(programOf(laptop), 'interrupted', Buffer.from('interrupted')).catch(mayFailUnderFaults)
     await cluster.time.run(pick(random, [0, 30, 100, 250]) * random.unit())
   }
   history.event(`the power fails, and only ${survivor.name} comes back`)

@@ -2,6 +2,7 @@
 // callback, with which a test or a simulation can delay or kill that process. Only `setNote` and the cleanup of
 // temporary files skip the gate.
 
+import { useFallback } from '../../../base/failures.ts'
 import type { AddRun } from '../../../content/files/add/add-file.ts'
 import { diskError, FilesError } from '../../../content/files/errors.ts'
 import { readFile } from '../../../content/files/read/read.ts'
@@ -98,7 +99,7 @@ export function processOf(tree: MemoryTree, gate: Gate): UserFiles {
     read: async (path) => need(tree, path).bytes,
     readLink: async (path) => need(tree, path).bytes,
     add: (run, path) => add(tree, run, path),
-    addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(() => undefined))),
+    addAll: (run, paths) => Promise.all(paths.map((path) => add(tree, run, path).catch(useFallback))),
     watch: (folder, onChange) => {
       // A watcher stays with its inode, even if another directory takes the path.
       const id = tree.nodeAt(folder)?.id

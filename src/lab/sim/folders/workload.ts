@@ -1,5 +1,6 @@
 // Users who write, rename and delete in a folder that every machine has in full, whether or not the machine's peer is
 // running. Their disks have the quirks of several file systems.
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { FolderMachines } from '../peer/machines.ts'
 import { type Peer, type PeerProgram, programOf } from '../peer/program.ts'
 import { dayMs, type Stage } from '../peer/stage.ts'
@@ -32,7 +33,7 @@ export class DisksWorkload implements Workload {
       this.#accepting.add(program)
       void program.peer.folders
         .accept(folder.name)
-        .catch(() => {})
+        .catch(mayFailUnderFaults)
         .finally(() => this.#accepting.delete(program))
     }
   }

@@ -1,7 +1,9 @@
 // Takes snapshots of machines (disk images, not folder snapshots), and rolls back a whole machine, its home directory
 // or its folder's disk. A version whose last copy a rollback destroys need not be retained. The outdated files on a
 // rolled-back disk must not be shared until the user accepts them.
+
 import type { Edit, Held } from '../../../folders/types.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { Faults } from '../faults.ts'
 import { differencesOf } from '../folders/ending.ts'
 import type { Peer, PeerProgram } from '../peer/program.ts'
@@ -48,7 +50,7 @@ export class Snapshots {
     if (folder && folder.state.done === folder.state.root)
       differencesOf(folder, disk).then(
         (differences) => Object.assign(snapshot, { wasInStep: differences.length === 0 }),
-        () => {},
+        mayFailUnderFaults,
       )
   }
 

@@ -1,9 +1,11 @@
 // The end of a run with recovery kits: a fire destroys all but the storage machines, and each kit is restored on a new
 // machine. In some runs the fire interrupts a write, the storage machines have corrupt blocks, or one of them has been
 // off since before the last change.
+
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { isSealed } from '../../../core/block.ts'
 import type { State } from '../../../network/rights/state.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { Judged } from '../judged.ts'
 import { Dags, type FileEntry } from '../peer/dags.ts'
 import { type Peer, programOf } from '../peer/program.ts'
@@ -49,7 +51,7 @@ export async function checkFire(kits: KitsWorkload, judged: Judged): Promise<voi
   }
   const before = await stateOf(kits, writer, holders)
   if (trouble === 'interrupted') {
-    write().catch(() => {})
+    write().catch(mayFailUnderFaults)
     await pass(1_500 * random.unit())
   }
   history.event(`the house burns down; additional fault: ${trouble}`)

@@ -1,8 +1,10 @@
 // How each machine uses one folder (its `Role`, see program.ts), and the disk with its user's files. Both survive
 // crashes. When the store's disk is lost, the user's disk is also lost half of the time.
+
 import type { Random } from '../../../base/random.ts'
 import type { BlockDisk } from '../block-disk.ts'
 import type { MachinePorts } from '../cluster.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { UserDisk, type Writings } from '../folders/user-disk.ts'
 import { pick } from '../random.ts'
 import { type FolderSpec, type Peer, type PeerProgram, programOf, type Role } from './program.ts'
@@ -73,7 +75,7 @@ export class FolderMachines {
       this.#opening.add(program)
       void program
         .open(this.folder, role)
-        .catch(() => {})
+        .catch(mayFailUnderFaults)
         .finally(() => this.#opening.delete(program))
     }
   }

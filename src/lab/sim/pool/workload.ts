@@ -1,10 +1,12 @@
 // Users of pins and of one folder. They write, rename, delete and purge, often with content that the folder has had
 // before, so that deduplication races with compaction. They pin, offload, unpin and restore, and keep asking for the
 // status.
+
 import type { CID } from 'multiformats/cid'
 import { sentenceOf } from '../../../base/errors.ts'
 import { pinKey } from '../../../content/pins/pin.ts'
 import { Block, codecs, keyOfBlock } from '../../../core/block.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { Judged } from '../judged.ts'
 import { Dags } from '../peer/dags.ts'
 import { FolderMachines, hasDirectory, isLean } from '../peer/machines.ts'
@@ -292,7 +294,8 @@ export class PoolWorkload implements Workload {
     const program = peer.run?.program
     if (!program || !ledger.members().includes(peer)) return
     const folder = program.folderOf(poolFolder)
-    if (dag) void claims.ofPin(peer, dag).catch(() => {})
-    else if (folder) void claims[random.unit() < 0.35 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(() => {})
+    if (dag) void claims.ofPin(peer, dag).catch(mayFailUnderFaults)
+    else if (folder)
+      void claims[random.unit() < 0.35 ? 'ofVerdict' : 'ofFolder'](peer, folder).catch(mayFailUnderFaults)
   }
 }

@@ -3,6 +3,7 @@
 import { sentenceOf } from '../../../base/errors.ts'
 import { seededRandom } from '../../../base/random.ts'
 import type { SimulatedPeer, StartProgram } from '../cluster.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { type FaultMix, Faults } from '../faults.ts'
 import { type Finding, failureReportOf } from '../history.ts'
 import { Judged } from '../judged.ts'
@@ -147,7 +148,7 @@ class RecordsModel extends Model<Program, Operation> {
     const { random, cluster } = this
     const move = ({ name, run }: SimulatedPeer<Program>, zone: string, capacity: number): void => {
       this.#history.event(`${name} now offers ${capacity} bytes in ${zone}`)
-      run?.program?.move?.({ zone, capacity }).catch(() => {})
+      run?.program?.move?.({ zone, capacity }).catch(mayFailUnderFaults)
     }
     const changeCopies = (): void => {
       const copies = pick(random, [3, 4, 5])
@@ -160,7 +161,7 @@ class RecordsModel extends Model<Program, Operation> {
     const changePolicy = ({ name, run }: SimulatedPeer<Program>): void => {
       const isStrict = random.unit() < 0.7
       this.#history.event(`${name} makes the counters ${isStrict ? 'strict' : 'available'}`)
-      run?.program?.setPolicy?.('count/', isStrict).catch(() => {})
+      run?.program?.setPolicy?.('count/', isStrict).catch(mayFailUnderFaults)
     }
     const forgetLiving = (peer: SimulatedPeer<Program>): void => this.faults.forgetLiving(peer)
     return [
@@ -175,7 +176,7 @@ class RecordsModel extends Model<Program, Operation> {
   #rotate({ name, run }: SimulatedPeer<Program>): void {
     this.#history.event(`${name} replaces the secret`)
     // Ignore a failure: members that are unreachable now receive the new secret later.
-    run?.program?.rotate?.().catch(() => {})
+    run?.program?.rotate?.().catch(mayFailUnderFaults)
   }
 
   /**

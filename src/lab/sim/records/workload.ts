@@ -1,10 +1,12 @@
 // Clients that put, remove, read and compare-and-set records on random peers while faults are injected. They use a few
 // contended keys and many uncontended ones. A client usually reads before it writes, and passes the context of that
 // read. It logs the values read and every outcome, and the checkers rely on this log.
+
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Random } from '../../../base/random.ts'
 import { Clients } from '../clients.ts'
 import type { SimulatedPeer } from '../cluster.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { pick } from '../random.ts'
 import type { ModelDeps } from '../run.ts'
 import type { Begun, Operation, RecordHistory } from './history.ts'
@@ -124,7 +126,7 @@ export class Workload extends Clients<Program, Operation> {
   }
 
   async #list(peer: Peer): Promise<void> {
-    await peer.run?.program?.list().catch(() => {})
+    await peer.run?.program?.list().catch(mayFailUnderFaults)
   }
 
   /** Picks the context for a put: a fresh read, an earlier read on this or another peer, or none. */

@@ -36,6 +36,7 @@ export async function overtake(
   run(queued).catch(first.reject)
   for (const [at, dial] of extra.entries())
     run((each) => sleep(clock, networkTimes.dialAddressMs + (at + 1) * staggerMs, each).then(() => dial(each))).catch(
+      // The caller receives the error of the queued dial.
       () => {},
     )
   try {

@@ -8,6 +8,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { abandoned } from '../../../base/failures.ts'
 import { ByteReader } from '../../../base/frames.ts'
 import type { Channel } from '../../../core/ports.ts'
 import { NetError } from '../errors.ts'
@@ -80,7 +81,7 @@ export async function answerPunch(
     options,
   )
   // Dial without waiting for the close: the other side starts half a round trip after it sent SYNC.
-  void channel.close().catch(() => {})
+  void channel.close().catch(abandoned)
   await within(clock, networkTimes.punchDialMs, (signal) => side.dial(addresses, 'client', signal), options)
 }
 
@@ -102,7 +103,7 @@ async function agree(
       const addresses = side.allowed(told.addresses)
       if (addresses.length === 0) throw noAddress()
       await channel.write([encodePunch({ type: 'sync' })], { signal })
-      void channel.close().catch(() => {})
+      void channel.close().catch(abandoned)
       return { addresses, halfWayMs }
     } catch (error) {
       channel.abort(error as Error)

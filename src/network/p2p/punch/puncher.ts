@@ -236,6 +236,7 @@ export class Puncher {
   }
 
   async #dialDirectly(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    // The peer store throws for a peer that it does not know.
     const known = await this.#node.peerStore.get(libp2pPeerId(peer)).catch(() => undefined)
     const told = known?.addresses.map(({ multiaddr }) => multiaddr) ?? []
     const addresses = allowedAddresses(told, this.#interfaces()).map((to) => tcpAddress(to, peer))

@@ -4,6 +4,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { abandoned } from '../../../base/failures.ts'
 import { parseRendezvous } from '../../../core/rendezvous.ts'
 import { NetError } from '../errors.ts'
 import { RendezvousConnection } from './connection.ts'
@@ -69,7 +70,7 @@ export async function dialThrough(
  */
 export async function visit(clock: Clock, address: Multiaddr, signal: AbortSignal): Promise<RendezvousConnection> {
   const dht = openDhtNode(parseRendezvous(address.toString())!.nodes)
-  const leave = (): void => void dht.destroy({ force: true }).catch(() => {})
+  const leave = (): void => void dht.destroy({ force: true }).catch(abandoned)
   for (let tries = 1; ; tries++) {
     try {
       if (tries > 1) await sleep(clock, rendezvousLimits.visitRetryMs, signal)

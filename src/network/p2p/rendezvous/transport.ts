@@ -16,6 +16,7 @@ import { abortable, withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { abandoned } from '../../../base/failures.ts'
 import type { Log } from '../../../base/log.ts'
 import { Lru } from '../../../base/lru.ts'
 import { limits } from '../../../core/limits.ts'
@@ -221,7 +222,7 @@ export class RendezvousTransport implements Transport {
 
   async #close({ dht, server, stop }: Session): Promise<void> {
     stop.abort(new NetError('DIAL_FAILED', 'the rendezvous was turned off'))
-    await withDeadline(this.#deps.clock, rendezvousLimits.closeMs, 'leaving', () => server.close()).catch(() => {})
+    await withDeadline(this.#deps.clock, rendezvousLimits.closeMs, 'leaving', () => server.close()).catch(abandoned)
     await dht.destroy({ force: true })
   }
 }

@@ -42,6 +42,7 @@ export type LocalEvidence = Omit<Evidence, 'machines' | 'isolatedMs' | 'content'
 export async function localEvidence(deps: EvidenceDeps, options: Abortable): Promise<LocalEvidence> {
   const { home, store, clock } = deps
   const [online, settings] = [deps.online(), deps.config()]
+  // Without a measurement there is no warning about space. A missing home directory stops the peer.
   const space = await home.space().catch(() => undefined)
   const added = await store.disks.space({ mayBeOld: deps.activities?.store.isIdle === true })
   const filling = added ?? space
@@ -123,6 +124,7 @@ async function measure(folder: OpenFolder, { clock, signal }: Abortable & { cloc
     })
   }
   const reading = (signal: AbortSignal): Promise<void> => abortable(read(signal), signal)
+  // The last measurement is used instead.
   await withDeadline(clock, problemLimits.measureMs, 'measuring', reading, { signal }).catch(() =>
     signal?.throwIfAborted(),
   )

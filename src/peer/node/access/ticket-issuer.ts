@@ -5,6 +5,7 @@
 import * as commands from '../../../advice/commands.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
 import { ByteReader, frameOf } from '../../../base/frames.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
@@ -72,7 +73,7 @@ export class TicketIssuer implements AsyncDisposable {
   static async open(deps: TicketIssuerDeps): Promise<TicketIssuer> {
     const issuer = new TicketIssuer(deps)
     // A full disk must not keep the peer from starting.
-    await issuer.#store.prune(issuer.#state).catch(() => {})
+    await issuer.#store.prune(issuer.#state).catch(logged(deps.log, 'delete expired tickets'))
     if (issuer.#store.count > 0) await issuer.#serve()
     return issuer
   }
