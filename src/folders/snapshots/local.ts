@@ -3,6 +3,7 @@
 // folder has too many.
 
 import type { CID } from 'multiformats/cid'
+import { isUnreadable } from '../../content/store/errors.ts'
 import { Block, codecs } from '../../core/block.ts'
 import type { BlockWriter } from '../../core/ports.ts'
 import { type Reason, releasesOf, superseded } from '../../core/roots.ts'
@@ -14,6 +15,11 @@ import { readState, type StateDeps } from '../state/state.ts'
 import type { Stored } from './loss-window.ts'
 
 type Store = StateDeps['store']
+
+/** Only a lost block counts as absent. Callers write back what they have read, which releases everything else. */
+function ifLost(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error
+}
 
 export class LocalRoots {
   readonly #store: Store
@@ -37,7 +43,7 @@ export class LocalRoots {
 
   async snapshots(): Promise<Snapshot[]> {
     const cid = this.root
-    return cid ? await readState(this.#store, cid).then(snapshotsOf, () => []) : []
+    return cid ? await readState(this.#store, cid).then(snapshotsOf, (error: unknown) => ifLost(error) ?? []) : []
   }
 
   /** Replaces the local snapshots. Their blocks must be written with `writer`, or be kept already. */
@@ -58,7 +64,7 @@ export class LocalRoots {
     const found: Stored[] = []
     for (const name of this.#store.pins.names(this.#checkpointsPrefix)) {
       const cid = this.#store.pins.kept(name)!
-      const state = await readState(this.#store, cid).catch(() => undefined)
+      const state = await readState(this.#store, cid).catch(ifLost)
       if (state) found.push({ cid, state })
     }
     const writesIn = ({ state }: Stored): number => state.vector.values().reduce((sum, count) => sum + count, 0)

@@ -1,7 +1,7 @@
 // Manages the directory underneath a mount, which programs see while nothing is mounted. It is made read-only where
 // possible. Files that are saved there anyway are never deleted or replaced: they are moved to the directory in which
 // the mount keeps files that only this machine has.
-import { constants } from 'node:fs'
+import { constants, type Dirent } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { codeOf } from '../../base/errors.ts'
@@ -32,14 +32,30 @@ export async function whileUnsealed(
   }
 }
 
-export async function hasEntries(path: string): Promise<boolean> {
-  await using directory = await fs.opendir(path).catch(() => undefined)
-  return Boolean(await directory?.read())
+/** `ifUnreadable` is the answer for a directory that may exist, but cannot be read. */
+export async function hasEntries(path: string, { ifUnreadable = false } = {}): Promise<boolean> {
+  try {
+    await using directory = await fs.opendir(path)
+    return Boolean(await directory.read())
+  } catch (error) {
+    return ifUnreadable && !isAbsent(error)
+  }
 }
 
-/** The files and links below a directory, relative to it. */
+function isAbsent(error: unknown): boolean {
+  return codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR'
+}
+
+/** The files and links below a directory, relative to it. A directory that cannot be read stands for its files. */
 export async function* filesBelow(directory: string, above = ''): AsyncGenerator<string> {
-  for (const entry of await fs.readdir(directory, { withFileTypes: true }).catch(() => []))
+  let entries: Dirent[] = []
+  try {
+    entries = await fs.readdir(directory, { withFileTypes: true })
+  } catch (error) {
+    if (!isAbsent(error)) yield above || './'
+  }
+
+  for (const entry of entries)
     if (entry.isDirectory()) yield* filesBelow(join(directory, entry.name), `${above}${entry.name}/`)
     else yield above + entry.name
 }

@@ -372,10 +372,11 @@ export class Mount {
         .catch(() => {})
         .then(() => this.#save({ mode: undefined, volume: undefined }))
     if (this.row.staged !== 0) return
-    if (await hasEntries(this.#local)) {
+    if (await hasEntries(this.#local, { ifUnreadable: true })) {
       const stranded: string[] = []
       for (const one of local?.stranded ?? [])
-        if (await describe(join(this.#local, one)).catch(() => {})) stranded.push(one)
+        if (await describe(join(this.#local, one)).catch((error: unknown) => codeOf(error) !== 'NOT_FOUND_PATH'))
+          stranded.push(one)
       return await (stranded.length === local?.stranded.length ? undefined : this.#save({ local: { stranded } }))
     }
     this.row.local = undefined
