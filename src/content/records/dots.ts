@@ -12,6 +12,7 @@
 // random and advances its count to the wall clock. If a run that the rollback erased had picked the same ID, the new
 // write then replaces that run's write instead of being lost.
 import type { Clock } from '../../base/clock.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { SleepWatch } from '../../base/sleep.ts'
 import type { Table } from '../../core/ports.ts'
@@ -102,6 +103,7 @@ export class Dots {
       await this.#reserve()
       this.#requireOpen()
     }
+    // This only reserves ahead. The write that needs the dots tries again, and reports the error.
     if (this.#reserved - this.#last < recordLimits.dotsReserved / 2) this.#reserve().catch(() => {})
     const { store, count } = this.#dotIn(partition, set)
     this.#last++
@@ -133,7 +135,7 @@ export class Dots {
   /** Records a clean shutdown, so that the next run keeps the generation. All issued writes must be durable. */
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#reserving?.catch(() => {})
+    await this.#reserving?.catch(handledElsewhere)
     if (this.#last === this.#reserved || this.#lossesKept !== this.#losses) return
     await this.#keep({ reserved: this.#last, losses: this.#losses, isClean: true })
   }

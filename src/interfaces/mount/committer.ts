@@ -12,6 +12,7 @@ import { type BatchEntry, changesOf, committable, isReady, lacksContent, take } 
 import type { ContentReader } from './content-reader.ts'
 import { isLogWithPages, type MountDatabases } from './databases.ts'
 import { rebased } from './extents.ts'
+import { loggedByPeer } from './failures.ts'
 import { dropRepeated, isFragment, setFragmentsAside } from './fragments.ts'
 import { contentOf, isBeingWritten, type Place } from './inode.ts'
 import { type MountJournal, sourcesOf } from './journal.ts'
@@ -206,7 +207,7 @@ export class MountCommitter {
     const gone = batch.filter((one) => !one.local && local.entryAt(one.path)).map(({ path }) => path)
     if (gone.length === 0) return
     // Sync the journal first: once a renamed local file is removed, its bytes may exist only in a staged file.
-    await journal.sync().catch(() => {})
+    await journal.sync().catch(loggedByPeer(this.#deps.peer, 'write the journal of a mount'))
     for (const path of gone.sort().reverse()) await local.remove(path, (above) => rules.ignores(above, true))
     await local.sync()
   }
@@ -230,7 +231,7 @@ export class MountCommitter {
       for (const { place, stored } of real) place.sent = stored?.cid
       journal.append(real.filter(({ stored }) => stored).map(({ place }) => place))
       // Commit even if this sync fails. At worst, a power cut then loses `sent` and causes a needless conflict copy.
-      await journal.sync({ ifDurable: true }).catch(() => {})
+      await journal.sync({ ifDurable: true }).catch(loggedByPeer(peer, 'write the journal of a mount'))
       overlay.ownUntilMs = Number.POSITIVE_INFINITY
       const tags = await peer.commit(changesOf(real)).finally(() => {
         overlay.ownUntilMs = Math.ceil(clock.nowMs())
@@ -250,6 +251,7 @@ export class MountCommitter {
   #report(): void {
     const { pending } = this
     this.#reportedPaths = pending.paths
+    // This fails only if the peer is gone, which ends this process too.
     this.#deps.peer.report(pending).catch(() => {})
   }
 }

@@ -1,11 +1,13 @@
 // Assembles the file system of one mount, and takes over the changes that an earlier process has staged (saved on disk,
 // but not yet shared). It knows nothing of FUSE.
+
 import type { Clock } from '../../base/clock.ts'
 import { MountCommitter } from './committer.ts'
 import { ContentReader } from './content-reader.ts'
 import { MountDatabases } from './databases.ts'
 import { DueMoves } from './due-moves.ts'
 import { EntryCache } from './entry-cache.ts'
+import { loggedByPeer } from './failures.ts'
 import { cutOff, newInode } from './inode.ts'
 import { MountJournal } from './journal.ts'
 import { Layers } from './layers.ts'
@@ -76,12 +78,12 @@ export async function openFileSystem(deps: FileSystemDeps, directory: string): P
     if (!isPinned || !now?.content.stored || now.origin?.path !== path) place.changes++
     overlay.settle(place)
   }
-  // Ignore failures: an SQLite log whose database cannot be looked up stays local, and is reported to the peer.
-  await databases.pinInherited().catch(() => {})
-  // Ignore failures, so that the folder is readable on a full disk. The first write reports the error.
-  await journal.compact().catch(() => {})
-  // Ignore failures: the next commit tries again and reports them.
-  await moves.resume().catch(() => {})
+  // Only log failures: an SQLite log whose database cannot be looked up stays local, and is reported to the peer.
+  await databases.pinInherited().catch(loggedByPeer(deps.peer, 'resume the databases of a mount'))
+  // Only log failures, so that the folder is readable on a full disk. The first write reports the error.
+  await journal.compact().catch(loggedByPeer(deps.peer, 'write the journal of a mount'))
+  // Only log failures: the next commit tries again and reports them.
+  await moves.resume().catch(loggedByPeer(deps.peer, 'move the local files of a mount'))
   if (records.length > 0 || local.mayExist || !removed.isEmpty) committer.schedule()
   entries.clear()
 

@@ -112,6 +112,8 @@ export interface PeerCalls {
    */
   rename(paths: { from: string; to: string }): Promise<void>
   report(pending: Pending): Promise<void>
+  /** Logs and counts a failure that no caller receives. */
+  failed(failure: { task: string; code: string | undefined; message: string }): Promise<void>
 }
 
 /** What the peer asks of the mount. */

@@ -1,8 +1,10 @@
 // Lets a path show its new version while programs still read the old one. The kernel would use one size and one page
 // cache for both, so the open file is renamed to a hidden name, which is the only way that libfuse offers to separate
 // them. A file that is open for writing keeps its path until it is closed.
+
 import { Turns } from '../../base/turns.ts'
 import { errno } from './errno.ts'
+import { loggedByPeer } from './failures.ts'
 import type { Place } from './inode.ts'
 import type { Layers } from './layers.ts'
 import type { OpenFiles, OpenFilesDeps } from './open-files.ts'
@@ -33,7 +35,8 @@ export class ReplacedFiles {
   check(): Promise<void> {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
-      for (const { place } of this.#files.inodes()) if (place) await this.#check(place).catch(() => {})
+      for (const { place } of this.#files.inodes())
+        if (place) await this.#check(place).catch(loggedByPeer(this.#deps.peer, 'replace an open file in a mount'))
     })
     return this.#next
   }

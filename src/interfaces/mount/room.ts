@@ -40,6 +40,7 @@ export class StagingRoom {
     const { clock, committer, peer, staging } = this.#deps
     if (clock.monotonicMs() < this.#fullUntilMs) throw errno('ENOSPC')
     const ask = <T>(call: Promise<T>): Promise<T | undefined> =>
+      // If no room is made, the write fails with ENOSPC.
       withDeadline(clock, mountLimits.roomCopyingMs, 'making room', () => call).catch(() => undefined)
     let last = { atMs: clock.monotonicMs(), freeBytes: staging.space().freeBytes, sentBytes: 0 }
     for (let round = 0; ; round++) {

@@ -18,6 +18,7 @@ import type { BatchEntry } from './batch.ts'
 import type { ContentReader } from './content-reader.ts'
 import type { MountDatabases } from './databases.ts'
 import type { EntryCache } from './entry-cache.ts'
+import { loggedByPeer } from './failures.ts'
 import { isFragment } from './fragments.ts'
 import type { Place } from './inode.ts'
 import { mountLimits } from './limits.ts'
@@ -121,8 +122,8 @@ export class Rules {
     await this.#moved.update(
       await new MovedRules(this.#isRead ? before : intactRules(before), text).find(this.#moved.all, list),
     )
-    // Ignore failures, so that deletions are shared on a full disk.
-    await replaceFile(file, text).catch(() => {})
+    // Only log failures, so that deletions are shared on a full disk.
+    await replaceFile(file, text).catch(loggedByPeer(this.#deps.peer, 'store the ignore rules of a mount'))
   }
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
@@ -140,7 +141,8 @@ export class Rules {
    * old and new places of the directory's contents.
    */
   async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
-    if (!this.#isRead && this.#deps.local.mayExist) await this.read().catch(() => {})
+    if (!this.#isRead && this.#deps.local.mayExist)
+      await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
     if (!this.#moved.mayApply) return
     const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) =>
       before !== null && !this.#deps.local.entryAt(path) ? 'shared' : 'local',

@@ -153,7 +153,9 @@ export class StagedFiles {
   async removeExcept(needed: ReadonlySet<string>): Promise<void> {
     const unneeded = [...this.#files.values()].filter(({ name, fd }) => fd === undefined && !needed.has(name))
     await eachOf(unneeded, 2, async ({ name }) => {
+      // Most staged files are not links.
       const target = await readlink(join(this.directory, name)).catch(() => undefined)
+      // The disk of the target may be gone, which must not block the journal.
       if (target) await rm(target, { force: true }).catch(() => {})
       await rm(join(this.directory, name), { force: true })
       this.#files.delete(name)

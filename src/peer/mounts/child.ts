@@ -56,6 +56,7 @@ export class MountChild {
     if (this.#untold++ > 0) return
     while (this.#untold > 0) {
       const sent = this.#untold
+      // This fails only if the process has ended, which `ended` reports.
       await this.calls.changed().catch(() => {})
       this.#untold -= sent
     }

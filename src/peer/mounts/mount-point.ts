@@ -21,6 +21,7 @@ export async function whileUnsealed(
 ): Promise<void> {
   await using directory = await fs.open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
   const own = mode ?? (await directory.stat()).mode & 0o7777
+  // The directory may belong to another user, or be on a disk without modes.
   const setMode = (to: number): Promise<void> => directory.chmod(to).catch(() => {})
   if (mode !== undefined) await setMode(own)
   try {

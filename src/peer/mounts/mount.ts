@@ -8,6 +8,7 @@ import { abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { CodedError, codeOf, sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { platform } from '../../base/platform.ts'
 import { Turns } from '../../base/turns.ts'
 import { describe } from '../../content/files/system/disk.ts'
@@ -150,7 +151,7 @@ export class Mount {
       await this.#reconcile()
     }
     const child = await this.#turns.run(async () => this.#child)
-    const pending = await child?.calls.flush().catch(() => undefined)
+    const pending = await child?.calls.flush().catch(logged(this.#deps.log, 'share the changes of a mount'))
     if (child && child === this.#child) this.#hear(pending)
     if (!this.row.isWanted && pending?.paths === 0) await this.#reconcile()
   }
@@ -245,14 +246,16 @@ export class Mount {
       await this.#within(mountTimes.startMs, signal, () => child.calls.mount({ path, name, isReadOnly }))
     }
     const volume = await volumeOf(path)
-    const remember = (mode: number): Promise<void> => this.#save({ mode }).catch(() => {})
+    const remember = (mode: number): Promise<void> =>
+      this.#save({ mode }).catch(logged(this.#deps.log, 'store the state of a mount'))
     await whileUnsealed(this.row, { mount, remember }).catch(async (error: Error) => {
       // End the process, or the abandoned attempt could still mount the folder later.
       if (signal.aborted || codeOf(error) === 'TIMED_OUT') await this.#end({ force: true })
       if (!(error instanceof CodedError) && child.said) error.message += ` (${child.said})`
       throw error
     })
-    if (volume !== this.row.volume) await this.#save({ volume }).catch(() => {})
+    if (volume !== this.row.volume)
+      await this.#save({ volume }).catch(logged(this.#deps.log, 'store the state of a mount'))
     this.#state = 'mounted'
     this.#failure = undefined
     this.#mountedMs = clock.monotonicMs()
@@ -351,7 +354,7 @@ export class Mount {
     const left = await this.#within(mountTimes.flushMs, undefined, async () => {
       await child.calls.finish()
       return await child.calls.flush()
-    }).catch(() => undefined)
+    }).catch(logged(this.#deps.log, 'share the changes of a mount'))
     const { local } = left ?? this.#pending ?? this.row
     this.#child = this.#pending = undefined
     await child.close()
@@ -369,7 +372,7 @@ export class Mount {
     if (isWanted || this.isForgotten) return
     if (mode !== undefined)
       await chmod(path, mode)
-        .catch(() => {})
+        .catch(logged(this.#deps.log, 'restore the mode of a mount point'))
         .then(() => this.#save({ mode: undefined, volume: undefined }))
     if (this.row.staged !== 0) return
     if (await hasEntries(this.#local, { ifUnreadable: true })) {

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { Lru } from '../../base/lru.ts'
 import { eachOf } from '../../base/parallel.ts'
@@ -145,6 +146,8 @@ export class MountedFolder implements PeerCalls, AsyncDisposable {
   readonly rename: PeerCalls['rename'] = ({ from, to }) =>
     rename(join(this.#options.path, from), join(this.#options.path, to))
   readonly report: PeerCalls['report'] = async (pending) => this.#options.onPending(pending)
+  readonly failed: PeerCalls['failed'] = async ({ task, code, message }) =>
+    logged(this.#deps.log, task)(Object.assign(new Error(message), { code }))
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ended.abort()

@@ -3,6 +3,7 @@
 import { stat } from 'node:fs/promises'
 import type { LongOptions } from '../../api/operation.ts'
 import { linkedController } from '../../base/abort.ts'
+import { handledElsewhere, keepFirstError } from '../../base/failures.ts'
 
 /** Enough for the files' disk commits and pin records to be batched, yet only half of `limits.callsInFlightMax`. */
 const filesInFlightMax = 256
@@ -44,7 +45,7 @@ export async function* addEach<Added>(
       // Report progress only for the next path to be yielded, so that the user sees one progress bar at a time.
       const report: LongOptions['onProgress'] = (progress) => at === yielded && onProgress?.(progress)
       const adding = add(path, { signal: controller.signal, onProgress: report })
-      adding.catch(() => {})
+      adding.catch(handledElsewhere)
       underway.push({ path, bytes, adding })
       bytesInFlight += bytes
     }
@@ -52,7 +53,7 @@ export async function* addEach<Added>(
   } catch (error) {
     controller.abort(error)
     for (const { path, adding } of underway) {
-      const added = await adding.catch(() => undefined)
+      const added = await adding.catch(keepFirstError)
       if (added) yield { path, added, follows: false }
     }
     throw error
@@ -63,6 +64,7 @@ export async function* addEach<Added>(
 }
 
 async function weightOf(path: string): Promise<number> {
+  // Adding the path reports why it cannot be examined.
   const stats = path === '-' ? undefined : await stat(path).catch(() => undefined)
   return stats?.isFile() && stats.size <= smallBytes ? Math.max(1, stats.size) : bytesInFlightMax
 }

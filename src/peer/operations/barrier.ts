@@ -92,6 +92,7 @@ export async function commitPendingDeletions(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const share = async (signal: AbortSignal): Promise<void> => await folder?.disk.shareDeletions?.({ signal })
+  // The folder goes on sharing the deletions in the background, and reports failures in its status.
   await withDeadline(clock, 2 * settleLimits.pauseMostMs, 'the deletion', share, { signal }).catch(() =>
     signal?.throwIfAborted(),
   )

@@ -10,6 +10,7 @@ import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
+import { useFallback } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { addPath, addStream } from '../../content/files/add/add.ts'
 import { addEntries, type MemoryEntry } from '../../content/files/add/add-entries.ts'
@@ -121,7 +122,7 @@ class OnlineContent implements Content {
   }
 
   async prefetch(cid: CID, options?: DagOptions): Promise<void> {
-    this.#ahead.push(this.fetchDag(cid, options).catch(() => {}))
+    this.#ahead.push(this.fetchDag(cid, options).catch(useFallback))
   }
 
   fetchAll(roots: readonly CID[], options?: DagOptions): Promise<void> {

@@ -6,6 +6,7 @@ import type { Peer } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { Online } from '../node/online.ts'
@@ -93,7 +94,7 @@ export class Live {
       } catch (error) {
         if (!signal.aborted) log.debug(`cannot read '${topic}' for the event stream: ${sentenceOf(error)}`)
       }
-      await sleep(clock, everyMs[topic], signal).catch(() => {})
+      await sleep(clock, everyMs[topic], signal).catch(waitCancelled)
     }
   }
 

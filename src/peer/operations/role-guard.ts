@@ -97,7 +97,7 @@ function isStorageMachine({ components: { ledger, members }, host }: Online): bo
   return (role ?? host.secrets()?.current.kind) === 'storage'
 }
 
-/** An unreadable key gives false, so that a damaged key does not block access to local content. */
 async function hasStorageKey(home: Home): Promise<boolean> {
+  // An unreadable key gives false, so that a damaged key does not block access to local content.
   return (await secretsIn(home).catch(() => undefined))?.current.kind === 'storage'
 }

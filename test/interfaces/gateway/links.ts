@@ -1,5 +1,6 @@
 // A gateway that serves links over a real socket, with content in memory behind it.
 import type { CID } from 'multiformats/cid'
+import { silentLog } from '../../../src/base/log.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { defaultProfile as profile } from '../../../src/content/files/unixfs/profiles.ts'
 import { directoryBlock } from '../../../src/content/files/unixfs/unixfs.ts'
@@ -78,7 +79,16 @@ export async function openLinks() {
   const zeroMs = clock.nowMs() - clock.monotonicMs()
   const passed = { expiredBeforeMs: (periodMs) => zeroMs + clock.monotonicMs() - periodMs }
   const peer = { online: { components: { pins: { ...pinned, passed } } } } as unknown as LinksDeps['peer']
-  const deps = { store, reading, operations: new Operations(), opening, peer, clock, random: seededRandom(1) }
+  const deps = {
+    log: silentLog,
+    store,
+    reading,
+    operations: new Operations(),
+    opening,
+    peer,
+    clock,
+    random: seededRandom(1),
+  }
   const links = new Links(deps)
   const thumbnails = { of: async (_: unknown, size: string) => Buffer.from(`a ${size} thumbnail`) }
   const gateway = await openGateway(

@@ -67,6 +67,7 @@ export class World {
     list: async ({ path }) => ({ entries: this.entriesIn(path) }),
     read: async ({ cid, offset, length }) => bytesOf(cid).subarray(offset, offset + length),
     report: async () => {},
+    failed: async () => {},
     makeRoom: async () => {},
     room: async () => ({}),
     locate: async (known) => ({

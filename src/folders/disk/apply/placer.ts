@@ -123,9 +123,10 @@ export class Placer {
   async #placeAll(batch: Waiting[]): Promise<void> {
     const { index, root, files, readOnly, places, damage, storage } = this.#deps
     const placed = await this.#admit(batch)
-    // If the directory stays read-only, each write into it reports that.
-    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [parentOf(path), parent])))
+    for (const [folder, parent] of new Map(placed.map(({ path, parent }) => [parentOf(path), parent]))) {
+      // If the directory stays read-only, each write into it reports that.
       await readOnly.unlock(folder, parent).catch(() => {})
+    }
     const asides = placed.flatMap(({ aside }) => (aside ? [{ aside }] : []))
     if (asides.length > 0) await index.write(asides)
     const results: Result[] = []

@@ -9,6 +9,7 @@ import type { folderOperations } from '../../../api/folders.ts'
 import type { OptionsOf } from '../../../api/operation.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Clock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
 import { platform } from '../../../base/platform.ts'
 import { addStream } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
@@ -38,6 +39,7 @@ import { existsAlready, Targets } from './targets.ts'
 type Methods = Pick<PeerFolders, 'files' | 'put' | 'delete' | 'move' | 'settle' | 'places'>
 
 export interface FolderFilesDeps {
+  log: Log
   home: Home
   clock: Clock
   operations: Operations

@@ -22,6 +22,7 @@ export async function writtenOut(
   await disk.untilWritten?.({ signal })
   // If an earlier recovery failed to write some files, their next retry may be minutes away. Scan to retry them now.
   if (disk.status().missing.files > (lost?.files ?? 0) && disk.status().why === undefined) {
+    // The status below reports what is still missing, and why.
     await disk.scan({ signal }).catch(() => signal?.throwIfAborted())
     const isRetrying = ({ isWriting, why, failure } = disk.status()): boolean => !!isWriting && !(why ?? failure)
     while (isRetrying()) await sleep(clock, times.folderDiskPollMs, signal)

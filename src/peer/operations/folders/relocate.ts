@@ -5,6 +5,7 @@ import { basename, dirname, isAbsolute, join, sep } from 'node:path'
 import type { Relocated } from '../../../api/folder-held.ts'
 import type { LongOptions } from '../../../api/operation.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { keepFirstError } from '../../../base/failures.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import { describe } from '../../../content/files/system/disk.ts'
 import { readMounts } from '../../../content/files/system/mounts.ts'
@@ -116,7 +117,7 @@ async function move(
     await copy.begin({ signal })
     await needFolders().relocate(name, { from, to, way: 'copy' }, () => copy.complete({ signal }))
   } catch (error) {
-    await copy.discard().catch(() => {})
+    await copy.discard().catch(keepFirstError)
     throw error
   }
 }

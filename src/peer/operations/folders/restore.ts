@@ -69,6 +69,7 @@ export async function restoreInPlace(
   const { changes: _, ...restored } = { ...placeOf(folder, names), ...report }
   const untilWritten = async ({ disk }: OpenFolder): Promise<void> => {
     const written = async (signal: AbortSignal): Promise<void> => await disk.untilWritten?.({ signal })
+    // The restore is committed. Writing goes on in the background, and reports failures in the status.
     await withDeadline(clock, folderLimits.restoreWrittenMs, 'writing', written, { signal }).catch(() => {})
   }
   if (names.length === 0 && (await folder.disk.wasRemoved?.())) {

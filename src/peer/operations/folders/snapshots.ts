@@ -10,6 +10,7 @@ import type { PeerFolders } from '../../../api/operations.ts'
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
 import { incompleteFiles } from '../../../content/files/read/incomplete.ts'
 import { timeOf } from '../../../core/units.ts'
 import { folderLimits } from '../../../folders/limits.ts'
@@ -30,7 +31,8 @@ export function folderSnapshots({
   operations,
   needFolders,
   clock,
-}: Pick<FolderFilesDeps, 'clock' | 'operations' | 'needFolders'>): Pick<
+  log,
+}: Pick<FolderFilesDeps, 'clock' | 'log' | 'operations' | 'needFolders'>): Pick<
   PeerFolders,
   'snapshot' | 'snapshots' | 'removeSnapshot' | 'dismiss'
 > {
@@ -57,7 +59,9 @@ export function folderSnapshots({
         })
         const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
         if (lockMs !== undefined)
-          await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(() => {})
+          await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(
+            logged(log, 'announce the lock of a snapshot', signal),
+          )
         // Look for lost files if another machine keeps the folder lean. Until its files have proven copies, they exist
         // only in that machine's directory, where a snapshot taken here cannot protect them.
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')

@@ -2,6 +2,7 @@
 // upload is identified by its folder, directory, CID and size, so a client can resume without having saved an ID.
 import { abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { abandoned } from '../../../base/failures.ts'
 import { TurnsByKey } from '../../../base/turns.ts'
 import { defaultProfile } from '../../../content/files/unixfs/profiles.ts'
 import { CoreError } from '../../../core/block.ts'
@@ -186,6 +187,6 @@ async function* withoutSilence(
     }
   } finally {
     // Not awaited, because `return` does not settle while a read is pending.
-    pieces.return?.().catch(() => {})
+    pieces.return?.().catch(abandoned)
   }
 }
