@@ -39,6 +39,8 @@ export function recover({ allSleep }: { allSleep: boolean }): string {
   return `${first}run '${commands.recoverAcceptLoss()}' ('${commands.recover()}' says what may be lost)`
 }
 
+export const awaitOrForget = `try again when more machines are online, or run '${commands.forget('MACHINE')}' for each that is gone for good`
+
 export const seeRecovery = `see '${commands.recover()}'`
 
 export function startFounders(names: string | undefined): string {

@@ -1,5 +1,6 @@
 // Operations on access keys, with which other programs use the cluster over S3, WebDAV, Kubo's RPC and the Pinning
 // Service API.
+import { allowPartial } from './listing.ts'
 import { operation, positional } from './operation.ts'
 import { flag, list, nullable, object, optional, type TypeOf, text } from './schema.ts'
 
@@ -42,6 +43,7 @@ export const keyOperations = {
     path: 'key/ls',
     summary: 'List the access keys of the cluster, without their secrets',
     allows: 'manage',
+    options: allowPartial,
     gives: 'many',
     result: key,
   }),

@@ -1,7 +1,9 @@
 // Queries that must read every pin of the cluster: finding pins by label, and previewing what a membership change would
 // move. The records are read page by page, so few are in memory at a time.
+
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { acceptPartial, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { viewOf } from '../placement/ring.ts'
@@ -11,13 +13,14 @@ import { walkOfGroup } from './groups/placement.ts'
 import { pinLimits } from './limits.ts'
 import type { Parts } from './parts.ts'
 import { copiesOf, groupPrefix, isTrash, isWanted, offloadersOf, type Pin, pinOf, pinPrefix, setOfKey } from './pin.ts'
-import type { Change, PinRecords, Preview } from './ports.ts'
+import type { Change, PinRecord, Preview } from './ports.ts'
 import { infoOf } from './status.ts'
 
 /** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */
 export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
   let [kept, removed]: [Pin[], Pin[]] = [[], []]
-  for await (const { pins } of pagesOf(deps, options)) {
+  for await (const page of pagesBelow(deps.records, pinPrefix, options)) {
+    const pins = pinsIn(requireConclusive(page).entries)
     const matching = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
     kept = newest([...kept, ...matching.filter(isWanted)])
     removed = newest([...removed, ...matching.filter(isTrash)])
@@ -39,9 +42,10 @@ export async function previewAll(deps: Parts, change: Change, options: Abortable
   const preview = { bytes: 0, byPeer: {} as Record<PeerId, number> }
   const [moved, short, unreached] = [new Set<string>(), new Set<string>(), new Set<PeerId>()]
   for (const prefix of [pinPrefix, groupPrefix])
-    for await (const page of pagesOf(deps, options, prefix)) {
+    for await (const read of pagesBelow(deps.records, prefix, options)) {
+      const page = acceptPartial(read)
       for (const peer of page.unreached) unreached.add(peer)
-      for (const [key, pin] of page.pins.filter(([, pin]) => isWanted(pin) && !pin.set)) {
+      for (const [key, pin] of pinsIn(page.entries).filter(([, pin]) => isWanted(pin) && !pin.set)) {
         const target = targetIn(view, key, pin)
         // The groups of one pin or folder count as one pin.
         const counted = pin.group ? setOfKey(key) : key
@@ -70,18 +74,9 @@ function targetIn(view: View, key: string, pin: Pin): PeerId[] {
   return chooseHolders(walkOfPin(view, key, pin, view.members.length).filter(mayHold), copies)
 }
 
-async function* pagesOf(
-  { records }: Parts,
-  { signal }: Abortable,
-  prefix: string = pinPrefix,
-): AsyncGenerator<{ pins: [key: string, pin: Pin][]; unreached: PeerId[] }> {
-  for (let after: string | undefined = prefix; after !== undefined; ) {
-    const page: Awaited<ReturnType<PinRecords['list']>> = await records.list(prefix, { after, signal })
-    const pins = page.entries.flatMap((entry): [string, Pin][] => {
-      const pin = pinOf(entry)
-      return pin ? [[entry.key, pin]] : []
-    })
-    yield { pins, unreached: page.unreached }
-    after = page.next
-  }
+function pinsIn(records: readonly PinRecord[]): [key: string, pin: Pin][] {
+  return records.flatMap((record): [string, Pin][] => {
+    const pin = pinOf(record)
+    return pin ? [[record.key, pin]] : []
+  })
 }

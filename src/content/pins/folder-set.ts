@@ -20,7 +20,7 @@ export interface StoredSet extends Disposable {
   /** The last state whose blocks were all found in groups. */
   readonly covered: CID | undefined
   /** Reads all records again, since a notification can be lost. */
-  refresh(options: Abortable): Promise<void>
+  refresh(options: Abortable): Promise<boolean>
   /** Asks the coordinators for the copies of each group. */
   states(options: Abortable): Promise<GroupState[]>
   /**
@@ -200,7 +200,7 @@ export interface ReplicatedFolder {
     fetchAll(blocks: readonly CID[], options: DagOptions): Promise<void>
     join(root: CID, options: Abortable): Promise<void>
   }
-  refresh(signal: AbortSignal): Promise<void>
+  refresh(signal: AbortSignal): Promise<boolean>
 }
 
 export type StateLock = Term & { sizeBytes: number }

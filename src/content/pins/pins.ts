@@ -6,6 +6,7 @@ import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
+import { acceptPartial, Inconclusive, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { superseded } from '../../core/roots.ts'
@@ -132,7 +133,7 @@ export class Pins implements AsyncDisposable {
   async isRemoved(cid: CID, options: Abortable = {}): Promise<boolean> {
     const { records, holdings } = this.#parts
     const key = pinKey(cid)
-    const pin = pinOf(await records.get(key, options))
+    const pin = pinOf(requireConclusive(await records.get(key, options)))
     if (!pin || isWanted(pin)) return false
 
     // The own copy may have a new request that has not reached the record yet.
@@ -172,12 +173,11 @@ export class Pins implements AsyncDisposable {
    * PINS_UNREACHED.
    */
   async pinOfSet(id: string, { signal }: Abortable): Promise<string | undefined> {
-    for (let after: string | undefined = pinPrefix; after !== undefined; ) {
-      const { entries, next, unreached } = await this.#parts.records.list(pinPrefix, { after, signal })
-      const pin = entries.map((entry) => pinOf(entry)).find((one) => one?.set?.id === id)
+    for await (const page of pagesBelow(this.#parts.records, pinPrefix, { signal })) {
+      const pins = acceptPartial(page).entries.map((entry) => pinOf(entry))
+      const pin = pins.find((one) => one?.set?.id === id)
       if (pin) return pin.cid
-      this.#requireAll(new Set(unreached))
-      after = next
+      if (page instanceof Inconclusive) throw pinsUnreached(page.error)
     }
     return undefined
   }
@@ -203,7 +203,7 @@ export class Pins implements AsyncDisposable {
     return true
   }
 
-  /** Asks the pin's coordinator for its status. Undefined if the content is not pinned. */
+  /** Asks the pin's coordinator for its status. Undefined if the content is not pinned. Throws PINS_UNREACHED. */
   async status(cid: CID, options: Abortable = {}): Promise<PinInfo | undefined> {
     return (await this.#inspect(cid, options))?.info
   }
@@ -222,9 +222,11 @@ export class Pins implements AsyncDisposable {
     const reported = told && decodePinOf(key, told.pin)
     const isUnheard = holdings.ownPin(key)?.pinRequests.some(({ id }) => !hasRequest(reported, id))
     const report = reported && !isWanted(reported) && isUnheard ? undefined : told
-    const record = report ? undefined : await records.get(key, { signal })
+    const read = report ? undefined : await records.get(key, { signal })
+    const record = acceptPartial(read)
     // If there is no record, rebuild the pin from its groups: all owners of the record may have been lost.
     const pin = report ? reported : record?.siblings.length ? pinOf(record) : pinSets.fromGroups(cid)
+    if (!pin && read instanceof Inconclusive) throw pinsUnreached(read.error)
     return pin && isWanted(pin) ? await this.#describe(pin, report, signal) : undefined
   }
 
@@ -288,10 +290,10 @@ export class Pins implements AsyncDisposable {
     removed = false,
   }: Abortable & { removed?: boolean | undefined } = {}): AsyncGenerator<PinInfo> {
     const { records } = this.#parts
-    const silent = new Set<PeerId>()
-    for (let after = pinPrefix; ; ) {
-      const { entries, next, unreached } = await records.list(pinPrefix, { after, signal })
-      for (const peer of unreached) silent.add(peer)
+    let gap: Error | undefined
+    for await (const page of pagesBelow(records, pinPrefix, { signal })) {
+      if (page instanceof Inconclusive) gap = page.error
+      const { entries } = acceptPartial(page)
       const told = await askCoordinators(
         this.#parts,
         entries.map(({ key }) => key),
@@ -303,22 +305,8 @@ export class Pins implements AsyncDisposable {
         const pin = whole && removed ? trashOf(whole) : whole
         if (pin && (removed ? isTrash(pin) : isWanted(pin))) yield (await this.#describe(pin, known, signal)).info
       }
-      if (next === undefined) break
-      after = next
     }
-    this.#requireAll(silent)
-  }
-
-  // Each record has `copies` owners, so a listing is complete if fewer members than that did not answer.
-  #requireAll(silent: ReadonlySet<PeerId>): void {
-    const { membership, coordinator } = this.#parts
-    const owners = membership.view().members.filter(({ capacity }) => capacity > 0).length
-    if (silent.size === 0 || silent.size < Math.min(coordinator.copies, owners)) return
-    throw new PinsError(
-      'PINS_UNREACHED',
-      `there may be more pins: ${silent.size} ${silent.size === 1 ? 'member' : 'members'} did not answer (${[...silent].join(', ')}); try again when more are online`,
-      { retryable: true },
-    )
+    if (gap) throw pinsUnreached(gap)
   }
 
   /**
@@ -376,7 +364,7 @@ export class Pins implements AsyncDisposable {
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
-  /** The newest few pins with this label, newest first. Falls back to the trash if there are none. */
+  /** The newest few pins with this label, newest first. Falls back to the trash if there are none. Throws QUORUM_UNAVAILABLE. */
   findByLabel(label: string, options: Abortable = {}): Promise<PinInfo[]> {
     return pinsWithLabel(this.#parts, label, options)
   }
@@ -385,7 +373,7 @@ export class Pins implements AsyncDisposable {
   async *holders(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { coordinator, records, groups, pinSets } = this.#parts
     const key = pinKey(cid)
-    const pin = coordinator.get(key)?.pin ?? pinOf(await records.get(key, { signal }))
+    const pin = coordinator.get(key)?.pin ?? pinOf(acceptPartial(await records.get(key, { signal })))
     if (!pin) return
     yield* groups.reachable([...pin.holders, ...pin.pinRequests.map(({ by }) => by)])
     if (pin.set) yield* groups.reachable(await pinSets.holders(pin.set, { signal }))
@@ -508,6 +496,10 @@ export class Pins implements AsyncDisposable {
       return infoOf(this.#parts, pin, undefined)
     }
   }
+}
+
+function pinsUnreached(cause: Error): PinsError {
+  return new PinsError('PINS_UNREACHED', cause.message, { retryable: true, cause })
 }
 
 function tooFewMembers({ cid, why }: PinInfo, { count, possible }: { count: number; possible: number }): PinsError {

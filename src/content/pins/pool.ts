@@ -7,6 +7,7 @@ import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import { type Block, keyOfBlock } from '../../core/block.ts'
 import { BlockIndex } from '../../core/block-index.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
 import type { Reason } from '../../core/roots.ts'
@@ -111,7 +112,8 @@ export class Pool {
   }
 
   async hasGroups(set: string, options: Abortable): Promise<boolean> {
-    return (await this.#deps.groups.list(set, options)).values().some(({ pinRequests }) => pinRequests.length > 0)
+    const all = requireConclusive(await this.#deps.groups.list(set, options))
+    return all.values().some(({ pinRequests }) => pinRequests.length > 0)
   }
 
   /**
@@ -126,10 +128,10 @@ export class Pool {
     )
   }
 
-  /** True if the records that can be reached announce a lock. */
+  /** True if the groups announce a lock. Throws QUORUM_UNAVAILABLE. */
   async hasNotices(set: string, options: Abortable): Promise<boolean> {
-    const all = await this.#deps.groups.list(set, options).catch(() => void options.signal?.throwIfAborted())
-    return all?.values().some(({ group }) => inForce(group.locks).length > 0) === true
+    const all = requireConclusive(await this.#deps.groups.list(set, options))
+    return all.values().some(({ group }) => inForce(group.locks).length > 0)
   }
 
   async restore(set: string, options: Abortable): Promise<void> {
@@ -174,7 +176,7 @@ export class Pool {
   }> {
     const { groups, readable } = this.#deps
     const [found, keyIds] = [[] as { manifest: string; isHeld: boolean }[], new Set<string>()]
-    const all = [...(await groups.list(id, options)).values()]
+    const all = [...acceptPartial(await groups.list(id, options)).values()]
     let hasGaps = false
     for (const pin of all.filter(isWanted)) {
       const contents = await readManifest(readable, CID.parse(pin.cid), options).catch(missingBlock)
@@ -199,7 +201,7 @@ export class Pool {
   ): Promise<number> {
     const { groups, named, readable, fetcher, random } = this.#deps
     // Also read the manifests that are held here: a record may name a newer one that no surviving machine has.
-    const recorded = Array.from((await groups.list(id, options)).values(), ({ cid }) => cid)
+    const recorded = Array.from(acceptPartial(await groups.list(id, options)).values(), ({ cid }) => cid)
     const held = named.names(prefixOfSet(id)).map((name) => String(named.kept(name)))
     const sent = new BlockIndex(random)
     let absentCount = 0
@@ -259,7 +261,7 @@ export class Pool {
   }
 
   async #change(set: string, change: (pin: GroupPin) => Pin, options: Abortable): Promise<void> {
-    const all = await this.#deps.groups.list(set, options)
+    const all = requireConclusive(await this.#deps.groups.list(set, options))
     const keys = [...all].flatMap(([key, pin]) => (pin.pinRequests.length === 0 || change(pin) === pin ? [] : [key]))
     await this.#deps.groups.updateAll(keys, change, options)
   }

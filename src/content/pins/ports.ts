@@ -8,6 +8,7 @@ import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { CopyLog } from '../../core/copy-log.ts'
+import type { Concluded } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
 import type {
@@ -42,7 +43,7 @@ export type ReadRecord = PinRecord & { stale?: boolean; acks: number; wanted: nu
 /** The records of the cluster, as pins need them. */
 export interface PinRecords {
   /** With `ownersOnly`, answers from stand-ins do not count, and `stale` means that too few owners answered. */
-  get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<ReadRecord>
+  get(key: string, options?: Abortable & { ownersOnly?: boolean }): Promise<Concluded<ReadRecord>>
   /** Succeeds with one durable copy. */
   put(
     key: string,
@@ -54,7 +55,7 @@ export interface PinRecords {
   list(
     prefix: string,
     options?: Abortable & { after?: string },
-  ): Promise<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>
+  ): Promise<Concluded<{ entries: PinRecord[]; next?: string | undefined; unreached: PeerId[] }>>
   /**
    * Calls back with every record that this peer stores below the prefix, and then with each change. A record without
    * siblings has moved to other owners.

@@ -4,6 +4,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import type { Parts } from './parts.ts'
@@ -80,7 +81,7 @@ async function recordOf(
 ): Promise<{ record: PinRecord; pin: Pin | undefined }> {
   // Conclude that there is no pin only if enough owners answered. If too few answered but they have the pin, act on the
   // requests that they know.
-  const record = await records.get(pinKey(cid), { ownersOnly: true, signal })
+  const record = acceptPartial(await records.get(pinKey(cid), { ownersOnly: true, signal }))
   const pin = pinOf(record)
   if (pin || !record.stale) return { record, pin }
   throw new PinsError(

@@ -4,6 +4,7 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { logged } from '../../base/failures.ts'
+import { Inconclusive } from '../../core/inconclusive.ts'
 import type { Context } from './context.ts'
 import type { Replica } from './holder/holdings.ts'
 import {
@@ -119,7 +120,7 @@ async function isStillTrash(
     .get(held.key, { ownersOnly: true, signal })
     .catch(logged(log, 'confirm a removal before a deletion', signal))
   signal?.throwIfAborted()
-  if (!record || record.stale || hasUnreadable(record)) return false
+  if (!record || record instanceof Inconclusive || record.stale || hasUnreadable(record)) return false
   const pin = pinOf(record)
   if (!pin || !isWanted(pin)) return true
   await holdings.noteRecord(held, pin)

@@ -7,6 +7,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Member } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -166,7 +167,7 @@ export class Upgrades extends WakeableWorker {
     // has no such member.
     const hasOwners = membership.view().members.some(({ capacity }) => capacity > 0)
     if (isDue && hasOwners) {
-      const { siblings, context } = await abortable(records.get(key, { signal }), signal)
+      const { siblings, context } = acceptPartial(await abortable(records.get(key, { signal }), signal))
       const level = Uint8Array.of(poolLevel)
       if (!siblings.some(({ value }) => levelOf(value) >= poolLevel)) await records.put(key, level, { context, signal })
       await table.write([{ put: key, value: level }])
@@ -203,7 +204,7 @@ export class Upgrades extends WakeableWorker {
     const answer = presence.seesPeer(peer)
       ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
       : undefined
-    const record = answer ? undefined : await within((signal) => records.get(prefix + peer, { signal }))
+    const record = answer ? undefined : acceptPartial(await within((signal) => records.get(prefix + peer, { signal })))
     const level = Math.max(answer?.level ?? 0, ...(record?.siblings ?? []).map(({ value }) => levelOf(value)))
     signal?.throwIfAborted()
     if (level > 0) {

@@ -1,10 +1,12 @@
 // Delivers the changes of the records under a prefix to one reader. Notifications come from this replica and from
 // gossip, which can be lost. Whenever one may have been missed, the prefix is listed again and compared with the
 // versions that the reader has seen. A slow reader gets only the latest version of each key.
+
 import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { counted } from '../../core/units.ts'
 import { parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
@@ -96,7 +98,8 @@ export class Changes extends WakeableWorker {
       for (const listed of entries) {
         // Read a stale entry again. Under a strict policy, a listing cannot distinguish a value that predates the
         // policy from a plain write that the policy excludes; only a strict read can.
-        const found = listed.stale && this.#source ? await this.#source.get(listed.key, { signal }) : listed
+        const found =
+          listed.stale && this.#source ? acceptPartial(await this.#source.get(listed.key, { signal })) : listed
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
         this.#note(found, true)
@@ -171,7 +174,8 @@ export class Changes extends WakeableWorker {
     let tookMs = 0
     for (let after: string | undefined = ''; after !== undefined && source && source === this.#source; ) {
       const askedMs = this.#clock.monotonicMs()
-      const page = await source.listVersions(this.#prefix, { after, signal })
+      // An incomplete page removes nothing, and the prefix is listed again when members return.
+      const page: ListedVersions = acceptPartial(await source.listVersions(this.#prefix, { after, signal }))
       const endedMs = this.#clock.monotonicMs()
       tookMs += endedMs - askedMs
       this.#lastListing = { endedMs, tookMs }

@@ -25,7 +25,8 @@ import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
 import type { Rings } from './rings.ts'
 import type { Rules } from './rules.ts'
-import { isConclusive, type SearchDeps, search } from './search.ts'
+import { attendanceOf, isConclusive, type SearchDeps, search } from './search.ts'
+import type { SilenceJudge } from './silence.ts'
 import { absenceAdvice, hasNonVoters, type MachineLabels } from './strict/voting.ts'
 import type { Found, GetResult } from './types.ts'
 import type { Verifier } from './verifier.ts'
@@ -35,6 +36,7 @@ export interface CoordinatorDeps extends SearchDeps {
   membership: Membership
   rings: Rings
   labels: MachineLabels
+  silence: SilenceJudge
   readiness: Readiness
   replica: Replica
   peers: RecordsClient
@@ -73,6 +75,8 @@ export interface Outcome extends Omit<GetResult, keyof Found> {
   set: SiblingSet
   /** True if the current owners, and during a hand-off the earlier ones too, gave the required number of answers. */
   isEnough: boolean
+  /** Set if a read has found no value, but members that did not answer may have one. */
+  doubt?: Error | undefined
 }
 
 export class QuorumCoordinator {
@@ -109,8 +113,11 @@ export class QuorumCoordinator {
       if (nothingHeard || (!isEnough && asked.level !== undefined && !asked.isStrict))
         throw this.#unavailable(plan, outcome, asked, what, 'none')
       const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
-      if (isEnough && !isPlainWrite && !isConclusive(plan.groups[0]!, call.answers))
-        await this.#search(key, plan, asked, outcome)
+      const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
+      if (!isSettled) {
+        const searched = isEnough ? await this.#search(key, plan, asked, outcome) : []
+        outcome.doubt = this.#doubt(key, outcome, new Map([...call.answers, ...searched]))
+      }
       this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
         this.#deps.log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),
       )
@@ -188,23 +195,37 @@ export class QuorumCoordinator {
   /**
    * Merges other members' copies into `outcome`, for a read in which too few of the answering owners have received the
    * partition. Skipped if the read found a value, unless it is strict or its explicit level is more than one.
+   * Returns the answers.
    */
-  async #search(key: string, plan: Plan, { level, isStrict, signal }: Asked, outcome: Outcome): Promise<void> {
+  async #search(
+    key: string,
+    plan: Plan,
+    { level, isStrict, signal }: Asked,
+    outcome: Outcome,
+  ): Promise<ReadonlyMap<PeerId, Answer>> {
     const { peers, rules, rings } = this.#deps
     const needsQuorum = level !== undefined && level !== 'one' && level !== 1
-    if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return
+    if (!needsQuorum && !isStrict && !isRemoved(outcome.set)) return new Map()
     const options = { signal, timeoutMs: needsQuorum ? recordTimes.issueMs : recordTimes.settleMs }
     const ask = async (peer: PeerId) =>
       this.#checked(key, await peers.ask(peer, { type: 'get', key, strict: false, isSearch: true }, options))
     const { epoch } = rings
     const { answers, isExhaustive } = await search(this.#deps, key, plan.groups[0]!, ask)
     signal?.throwIfAborted()
-    for (const bytes of answers.flatMap(setsOf)) outcome.set = rules.merge(outcome.set, decodeSet(key, bytes))
-    if ((isExhaustive && epoch === rings.epoch) || !isRemoved(outcome.set)) return
+    for (const bytes of answers.values().flatMap(setsOf)) outcome.set = rules.merge(outcome.set, decodeSet(key, bytes))
+    if ((isExhaustive && epoch === rings.epoch) || !isRemoved(outcome.set)) return answers
     outcome.isEnough = false
-    if (!needsQuorum || isStrict) return
+    if (!needsQuorum || isStrict) return answers
     const sentence = `too few members answered to tell whether '${shownKey(key)}' exists; try again when more are back`
     throw new RecordsError(epoch === rings.epoch ? 'QUORUM_UNAVAILABLE' : 'RING_CHANGED', sentence, { retryable: true })
+  }
+
+  #doubt(key: string, { set, isEnough }: Outcome, answers: ReadonlyMap<PeerId, Answer>): Error | undefined {
+    if (isEnough || !isRemoved(set)) return undefined
+
+    const { silence, membership } = this.#deps
+    const unknown = `cannot tell whether '${shownKey(key)}' exists`
+    return silence.doubt(attendanceOf(membership, key, answers), { unknown, partition: partitionOf(key) })
   }
 
   async #writeOnce(write: Write, asked: Asked): Promise<Outcome> {
@@ -391,9 +412,13 @@ export class QuorumCoordinator {
         ? absenceAdvice(this.#deps, silent)
         : `wait until more are back${level !== undefined ? fewer : ''}`
     const trace = what === 'write' && answered > 0 && stored === 'some'
+    const shortfall =
+      answered < group.need
+        ? `needs ${group.need} of ${group.owners.length} owners and ${answered} answered`
+        : 'also needs the members that owned the record before the membership changed, and too few of them answered'
     return new RecordsError(
       'QUORUM_UNAVAILABLE',
-      `this ${what} needs ${group.need} of ${group.owners.length} owners and ${answered} answered (the cluster has ${counted(members, 'member')}); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
+      `this ${what} ${shortfall} (the cluster has ${counted(members, 'member')}); ${advice}${trace ? '. The write was not undone, and may still reach the other owners' : ''}`,
       { retryable: true },
     )
   }

@@ -47,6 +47,11 @@ export class PartitionCoverage {
     return this.#base?.view.epoch === rings.epoch && this.#base.copies === rings.copies
   }
 
+  /** True until this store has caught up with a ring of its cluster for the first time. */
+  get isNew(): boolean {
+    return this.#base === undefined
+  }
+
   has(partition: number): boolean {
     const { rings, membership } = this.#deps
     const base = this.#base

@@ -1,10 +1,13 @@
 // Lists keys by prefix. Every reachable member that offers space returns a page of its own keys. The merged page ends
-// at the lowest key at which any member's page was cut off, so that no key is skipped. Unreachable members are
-// reported.
+// at the lowest key at which any member's page was cut off, so that no key is skipped. The page is
+// inconclusive if the members that did not answer may have further keys.
+
 import type { Abortable } from '../../base/abort.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { type Concluded, Inconclusive } from '../../core/inconclusive.ts'
+import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { decodeSet, decodeWrite } from './encoding.ts'
@@ -16,6 +19,7 @@ import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
+import type { SilenceJudge } from './silence.ts'
 import { expect } from './sync.ts'
 import type { Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
 import type { Verifier } from './verifier.ts'
@@ -27,6 +31,7 @@ export interface ListingDeps {
   peers: RecordsClient
   verifier: Verifier
   rules: Rules
+  silence: SilenceJudge
   log: Log
 }
 
@@ -34,6 +39,7 @@ interface Page {
   peer: PeerId
   records: readonly (readonly [key: string, set: SiblingSet])[]
   more: boolean
+  isNew: boolean
 }
 
 /** Lists one page. Removed keys are included, without a winner. Keys for which `isHidden` is true are marked stale. */
@@ -42,14 +48,16 @@ export async function listRecords(
   prefix: string,
   options: ListOptions,
   isHidden?: (key: string, set: SiblingSet) => boolean,
-): Promise<Listed> {
+): Promise<Concluded<Listed>> {
   const { after = '', limit = recordLimits.listed, signal } = options
   const most = Math.min(Math.max(1, limit), recordLimits.listed)
   const request: Request = { type: 'list', prefix, after, limit: most }
   const { pages, unreached } = await askAll(deps, async (peer) => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
-    return { ...checkedPage(deps, page, { prefix, after }), peer }
+    return { ...checkedPage(deps, page, { prefix, after }), peer, isNew: page.isNew }
   })
+  signal?.throwIfAborted()
+
   const ends = pages.flatMap(({ records, more }) => (more ? [records.at(-1)?.[0] ?? after] : []))
   const end = ends.sort(compareByCodePoint)[0]
   const sets = new Map<string, SiblingSet>()
@@ -65,7 +73,12 @@ export async function listRecords(
     ...foundOf(key, sets.get(key)!),
     ...(isHidden?.(key, sets.get(key)!) && { stale: true }),
   }))
-  return { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
+  const listed = { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
+
+  const storing = pages.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
+  const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
+  const doubt = deps.silence.doubt({ silent: unreached, established }, { unknown: 'the list may be incomplete' })
+  return doubt ? new Inconclusive(listed, doubt) : listed
 }
 
 function copiesIn(pages: readonly Page[], merged: ReadonlyMap<string, SiblingSet>): Map<string, RecordCopy[]> {
@@ -84,7 +97,8 @@ export async function historyOf(
   key: string,
   owners: readonly PeerId[],
   { signal }: Abortable,
-): Promise<PastWrite[]> {
+): Promise<Concluded<PastWrite[]>> {
+  const silent: PeerId[] = []
   const writes = new Map<string, Write>()
   const note = (write: Write) => {
     if (write.key === key) writes.set(write.id, write)
@@ -102,12 +116,18 @@ export async function historyOf(
         }
       } catch (error) {
         signal?.throwIfAborted()
+        silent.push(peer)
         deps.log.debug(`${peer} did not send the history of '${key}': ${sentenceOf(error)}`)
       }
     }),
   )
   const past = [...writes.values()].sort((a, b) => b.atMs - a.atMs || (a.id < b.id ? 1 : -1))
-  return past.map(shownPast)
+  const shown = past.map(shownPast)
+
+  const established = owners.filter((peer) => !silent.includes(peer))
+  const about = { unknown: 'the history may be incomplete', partition: partitionOf(key) }
+  const doubt = deps.silence.doubt({ silent, established }, about)
+  return doubt ? new Inconclusive(shown, doubt) : shown
 }
 
 /** Throws RECORD_INVALID for invalid records or keys outside the request, so that the member counts as unreached. */
@@ -115,7 +135,7 @@ function checkedPage(
   deps: ListingDeps,
   { records, more }: { records: readonly Carried[]; more: boolean },
   { prefix, after }: { prefix: string; after: string },
-): Omit<Page, 'peer'> {
+): Pick<Page, 'records' | 'more'> {
   const isAsked = ([key]: Carried) => key.startsWith(prefix) && compareByCodePoint(key, after) > 0
   // Also reject an empty page that announces more, or the same page would be requested forever.
   if (!records.every(isAsked) || (more && records.length === 0))

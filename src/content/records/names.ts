@@ -1,6 +1,7 @@
 // Names: records that users set, whose value is text, usually a CID. Concurrent values are all kept and shown, in the
 // same order on every peer, until a user resolves the conflict. This file validates names and converts records for
 // display; records.ts stores them.
+
 import * as contentAdvice from '../../advice/content.ts'
 import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -8,6 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers } from '../../base/worker.ts'
+import { acceptPartial, Inconclusive, itemsOf, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { type ChangeSource, Changes } from './changes.ts'
 import { keyFault } from './encoding.ts'
@@ -38,16 +40,16 @@ export class Names {
     this.#records = deps.records
   }
 
-  /** Throws KEY_INVALID and what `Records.get` throws. A name without a value is no error here: its value is null. */
+  /** Throws KEY_INVALID and QUORUM_UNAVAILABLE. The value is null for a name that is known to have none. */
   async get(name: string, options: GetOptions = {}): Promise<NameInfo> {
-    return infoOf(await this.#records.get(keyOf(name), options))
+    return infoOf(requireConclusive(await this.#records.get(keyOf(name), options)))
   }
 
   /** Throws KEY_INVALID, NO_CONFLICT and what `Records.put` throws. */
   async set(name: string, value: string, { merge = false, ...options }: SetOptions = {}): Promise<NameInfo> {
     const key = keyOf(name)
     if (!merge) return written(await this.#records.put(key, Buffer.from(value), options))
-    const { siblings, context } = await this.#records.get(key, readBefore(options))
+    const { siblings, context } = requireConclusive(await this.#records.get(key, readBefore(options)))
     if (siblings.length < 2)
       throw new RecordsError('NO_CONFLICT', `${shown(name)} has no conflict to merge; set it without --merge`)
     return written(await this.#records.put(key, Buffer.from(value), { ...options, context }))
@@ -56,7 +58,7 @@ export class Names {
   /** Throws KEY_INVALID, NAME_NOT_FOUND and what `Records.remove` throws. */
   async remove(name: string, options: RemoveOptions = {}): Promise<NameInfo> {
     const reading = readBefore(options)
-    const present = await this.#records.get(keyOf(name), reading)
+    const present = requireConclusive(await this.#records.get(keyOf(name), reading))
     // If a strict read missed its majority, the name may exist after all. Go on to the write, which then reports the
     // missing majority.
     if (!present.winner && !(reading.strict && present.stale)) throw notFound(name)
@@ -81,14 +83,15 @@ export class Names {
       yield { prefix: each.prefix.slice(prefix.length), policy: each.isStrict ? 'strict' : 'available' }
   }
 
-  /** Names that begin with the prefix, in order. */
-  async *list(start: string, { r, signal }: StaleOptions = {}): AsyncGenerator<NameInfo> {
-    let after: string | undefined
-    do {
-      const page = await this.#records.list(prefix + start, { r, signal, ...(after !== undefined && { after }) })
-      for (const found of page.entries) yield listed(found)
-      after = page.next
-    } while (after !== undefined)
+  /** Names that begin with the prefix, in order. Throws QUORUM_UNAVAILABLE at the end if there may be more. */
+  async *list(start: string, options: StaleOptions = {}): AsyncGenerator<NameInfo> {
+    let gap: Error | undefined
+    for await (const page of pagesBelow(this.#records, prefix + start.normalize('NFC'), options)) {
+      if (page instanceof Inconclusive) gap = page.error
+      for (const found of acceptPartial(page).entries) yield listed(gap ? { ...found, stale: true } : found)
+    }
+
+    if (gap && !(options.partial ?? options.r === 'one')) throw gap
   }
 
   /** The value in this member's replica, which may be outdated or absent. */
@@ -98,7 +101,8 @@ export class Names {
 
   /** Replaced values, newest first: as many as the replicas keep. */
   async *history(name: string, options: StaleOptions = {}): AsyncGenerator<PastValue> {
-    for (const { value, author, atMs } of await this.#records.history(keyOf(name), options))
+    const past = await this.#records.history(keyOf(name), options)
+    for (const { value, author, atMs } of itemsOf(past, { partial: options.r === 'one' }))
       yield { name, value: value ? textOf(value) : null, author, at: timeOf(atMs) }
   }
 }

@@ -6,6 +6,7 @@ import { copyOf } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
+import { type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -32,6 +33,7 @@ import { contextOf, foundOf, shownSiblings } from './results.ts'
 import { Rings } from './rings.ts'
 import { realRules } from './rules.ts'
 import { act, answerCalls, issueHere, type ServeDeps } from './serve.ts'
+import { SilenceJudge } from './silence.ts'
 import { isStrictStore, type WriteRequest } from './strict/change.ts'
 import { LayoutStore } from './strict/layout-store.ts'
 import { LayoutWorker } from './strict/layout-worker.ts'
@@ -105,7 +107,9 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   replica.onGone = (key) => followers.notify(key, emptySet)
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
   const listingHooks: ServeDeps['listingHooks'] = new Map()
-  return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels: new MachineLabels() }
+  const labels = new MachineLabels()
+  const silence = new SilenceJudge({ membership, rings, labels, log })
+  return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels, silence }
 }
 
 /** Opens this peer's part of the records. The caller must run the `workers`. Closing keeps the table's data. */
@@ -219,8 +223,8 @@ export class Records implements AsyncDisposable {
     this.votes = votesOf(components)
   }
 
-  /** The value of a key. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
-  async get(key: string, options: GetOptions = {}): Promise<GetResult> {
+  /** The value of a key. Inconclusive if only silent members may have one. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
+  async get(key: string, options: GetOptions = {}): Promise<Concluded<GetResult>> {
     requireKey(key)
     const { coordinator, layouts, strict } = this.#components
     const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
@@ -229,9 +233,9 @@ export class Records implements AsyncDisposable {
     const strictly = () => strict.read(key, { level, isStrict: true, signal })
     const allowsStale = (level === 'one' || level === 1) && (!isStrict || layouts.policyOf(key) !== undefined)
     const outcome = await (allowsStale ? plainly() : isStrict ? strictly() : this.#byPolicy(key, plainly, strictly))
-    const { set, acks, wanted, from, isEnough, older, refusal } = outcome
+    const { set, acks, wanted, from, isEnough, older, refusal, doubt } = outcome
     const stale = !isEnough || (allowsStale && layouts.policyOf(key) !== undefined)
-    return {
+    const found = {
       ...foundOf(key, set),
       acks,
       wanted,
@@ -240,6 +244,7 @@ export class Records implements AsyncDisposable {
       ...(older && { older }),
       ...(refusal && { refusal }),
     }
+    return doubt ? new Inconclusive(found, doubt) : found
   }
 
   /**
@@ -261,13 +266,13 @@ export class Records implements AsyncDisposable {
   }
 
   /** Keys that begin with `prefix`, from all members that hold partitions. */
-  async list(prefix: string, options: ListOptions = {}): Promise<Listed> {
+  async list(prefix: string, options: ListOptions = {}): Promise<Concluded<Listed>> {
     if (prefix !== '') requireKey(prefix)
     return await this.#components.strict.list(prefix, options)
   }
 
   /** Versions that were replaced, newest first: as many as the replicas keep. */
-  async history(key: string, options: StaleOptions = {}): Promise<PastWrite[]> {
+  async history(key: string, options: StaleOptions = {}): Promise<Concluded<PastWrite[]>> {
     requireKey(key)
     if (options.r !== 'one' && this.#components.layouts.policyOf(key)) await this.get(key, { signal: options.signal })
     return await historyOf(this.#components, key, this.#components.rings.owners(partitionOf(key)), options)
@@ -311,14 +316,14 @@ export class Records implements AsyncDisposable {
    * Lists one page from the replicas, including removed keys and without strict reads. Plain writes under a strict
    * policy are marked as stale.
    */
-  async listVersions(prefix: string, options: ListOptions): Promise<ListedVersions> {
+  async listVersions(prefix: string, options: ListOptions): Promise<Concluded<ListedVersions>> {
     const { membership, watchers, rings } = this.#components
-    const page = await listRecords(this.#components, prefix, options, watchers.isHidden)
-    return {
+    const read = await listRecords(this.#components, prefix, options, watchers.isHidden)
+    return mapRead(read, (page) => ({
       ...page,
       isComplete: page.unreached.length === 0 && rings.earlier.length === 0,
       isWorthRepeating: page.unreached.some((peer) => membership.member(peer)?.liveness === 'alive'),
-    }
+    }))
   }
 
   /** Reads a key from the local replica only. */

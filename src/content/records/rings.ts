@@ -44,6 +44,8 @@ export class Rings {
 
   /** Cached owners in the current ring, by partition. */
   #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
+  /** The cached owners of all partitions, and the epoch and `copies` for which they were found. */
+  #ownersOfAll: { ring: string; peers: readonly PeerId[] } = { ring: '', peers: [] }
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
     this.#deps = deps
@@ -116,6 +118,25 @@ export class Rings {
 
   isOwner(partition: number, peer: PeerId = this.#deps.membership.self): boolean {
     return this.owners(partition).includes(peer)
+  }
+
+  /** True for an owner of every partition, as each member is in a cluster of at most `copies`. */
+  ownsAll(peer: PeerId): boolean {
+    const ring = `${this.epoch} ${this.#copies}`
+    if (this.#ownersOfAll.ring !== ring) this.#ownersOfAll = { ring, peers: this.#findOwnersOfAll() }
+    return this.#ownersOfAll.peers.includes(peer)
+  }
+
+  #findOwnersOfAll(): readonly PeerId[] {
+    let common = this.owners(0)
+    if (this.#present.members.length <= this.#copies) return common
+
+    const ownersOf = recordOwnersIn(this.#present, this.#copies)
+    for (let partition = 1; partition < partitionCount && common.length > 0; partition++) {
+      const owners = ownersOf(partition)
+      common = common.filter((peer) => owners.includes(peer))
+    }
+    return common
   }
 
   /** True if `copies`, another member's setting, is higher than the local one and would make this peer an owner. */

@@ -1,5 +1,6 @@
 // Looks for a key beyond its owners when too few of them have received its partition. Stand-ins and new owners answer a
 // read, but their answers do not show that the key is absent.
+
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
@@ -8,6 +9,7 @@ import { holdersOf } from './coverage.ts'
 import { strictLimits } from './limits.ts'
 import type { Answer } from './messages.ts'
 import { type Group, majorityOf } from './quorum.ts'
+import type { Attendance } from './silence.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
 
 export interface SearchDeps {
@@ -36,7 +38,7 @@ export async function search(
   key: string,
   group: Group,
   ask: (peer: PeerId) => Promise<Answer>,
-): Promise<{ answers: Answer[]; isExhaustive: boolean }> {
+): Promise<{ answers: ReadonlyMap<PeerId, Answer>; isExhaustive: boolean }> {
   const candidates = candidatesOf(membership, key)
   const answers = new Map<PeerId, Answer>()
   // Hand-off deletes a record only after its owners have it, so asking the owners last cannot miss one in transit.
@@ -46,7 +48,17 @@ export async function search(
   }
   const isExhaustive =
     isConclusive(group, answers) || (!layouts.hasMetNobody && candidates.every((peer) => answers.has(peer)))
-  return { answers: [...answers.values()], isExhaustive }
+  return { answers, isExhaustive }
+}
+
+/** Which of the members that may have the key are among `answers`. */
+export function attendanceOf(membership: Membership, key: string, answers: ReadonlyMap<PeerId, Answer>): Attendance {
+  const storing = candidatesOf(membership, key).filter((peer) => membership.member(peer)?.capacity !== 0)
+  const isEstablished = (peer: PeerId): boolean => {
+    const answer = answers.get(peer)
+    return answer?.type === 'record' && !answer.isNew
+  }
+  return { silent: storing.filter((peer) => !answers.has(peer)), established: storing.filter(isEstablished) }
 }
 
 function candidatesOf(membership: Membership, key: string): PeerId[] {

@@ -156,6 +156,7 @@ export async function act(
         set: isHidden ? null : (replica.bytesOf(request.key) ?? null),
         isOwner,
         isPartial: !deps.coverage.has(partition),
+        isNew: deps.coverage.isNew,
       }
     }
     case 'issue':
@@ -180,7 +181,7 @@ export async function act(
     case 'keys':
       return keysHere(replica, request)
     case 'fetch':
-      return carry(request.keys, (key) => replica.ownedBytesOf(key))
+      return carry(deps, request.keys, (key) => replica.ownedBytesOf(key))
     case 'drop':
       // Keep the tombstone of a key whose register has a value, which may be the one that the tombstone removed.
       return await dropHere(
@@ -230,7 +231,7 @@ export async function issueHere(
   if (!isOwner) requireStay(deps)
   const stored = await deps.replica.issue(write, missing, onDecided)
   deps.onIssued(write.key)
-  return { type: 'record', set: stored.bytes, isOwner, isPartial: false }
+  return { type: 'record', set: stored.bytes, isOwner, isPartial: false, isNew: deps.coverage.isNew }
 }
 
 // Stores the records that this peer owns or stands in for. A former owner stores nothing new, even if it still holds
@@ -263,17 +264,16 @@ async function dropHere(replica: Replica, keys: readonly KeyHash[]): Promise<Ans
   return { type: 'done', isDone: dropped.every(Boolean) }
 }
 
-async function listHere(
-  { replica, listingHooks }: ServeDeps,
-  { prefix, after, limit }: Request & { type: 'list' },
-): Promise<Answer> {
+async function listHere(deps: ServeDeps, { prefix, after, limit }: Request & { type: 'list' }): Promise<Answer> {
+  const { replica, listingHooks } = deps
   const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
   if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
-  return carry(replica.keys(prefix, after === '' ? undefined : after), (key) => replica.bytesOf(key), limit)
+  return carry(deps, replica.keys(prefix, after === '' ? undefined : after), (key) => replica.bytesOf(key), limit)
 }
 
 /** As many records as one message carries; at least one, whatever its size. */
 function carry(
+  { coverage: { isNew } }: ServeDeps,
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,
   most: number = recordLimits.perMessage,
@@ -288,10 +288,10 @@ function carry(
       records.length > 0 &&
       (records.length >= Math.min(most, recordLimits.perMessage) || sizeBytes > recordLimits.bytesPerMessage)
     )
-      return { type: 'records', records, more: true }
+      return { type: 'records', records, more: true, isNew }
     records.push([key, bytes])
   }
-  return { type: 'records', records, more: false }
+  return { type: 'records', records, more: false, isNew }
 }
 
 function keysHere(replica: Replica, { partition, after }: Request & { type: 'keys' }): Answer {

@@ -148,6 +148,8 @@ export interface PutResult extends Pick<GetResult, 'older'> {
 export interface StaleOptions extends Abortable {
   /** Under a strict policy: answer without a majority. */
   r?: 'one' | undefined
+  /** The caller accepts an incomplete listing. Default: true if `r` is set. */
+  partial?: boolean | undefined
 }
 
 export interface Recovery {
@@ -224,7 +226,7 @@ export interface Listed {
   entries: Found[]
   /** Pass this as `after` to get the next page; undefined on the last page. */
   next?: string | undefined
-  /** Members that hold partitions and did not answer: entries may be missing. */
+  /** Members that hold partitions and did not answer. */
   unreached: PeerId[]
 }
 

@@ -1,10 +1,12 @@
 // Reads and writes a folder's register, the linearizable record that orders its commits. This file handles the encoding
 // and checks the authors; register.ts decides the content.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found, PutOptions } from '../../content/records/types.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { emptyRegister, joinRegisters, type Register, registerPrefix, registers } from './register.ts'
 
@@ -23,7 +25,7 @@ export interface RegisterDeps {
 
 /** A linearizable read. Throws QUORUM_UNAVAILABLE. */
 export async function readRegister(deps: RegisterDeps, id: string, { signal }: Abortable): Promise<Read> {
-  const found = await deps.records.get(registerPrefix + id, { strict: true, signal })
+  const found = acceptPartial(await deps.records.get(registerPrefix + id, { strict: true, signal }))
   if (found.stale)
     throw new RecordsError(
       'QUORUM_UNAVAILABLE',

@@ -1,8 +1,10 @@
 // Releases the plain copies of a folder that was made private: first this machine's plain state, then the plain groups
 // on all machines. Each is released only when the private folder includes its content and the encrypted copies are
 // proven.
+
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
+import { Inconclusive, joinReads, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { registerPrefix } from '../commits/register.ts'
 import { registerIn } from '../commits/register-record.ts'
@@ -56,7 +58,7 @@ export class PlainCopies {
     const unproven = roots.length === 0 && (await this.#hasGroups(signal)) && (await successor.unproven())
     if (unproven) return unproven
     for (const id of ids) {
-      const pinned = await records.pinned(id, { signal })
+      const pinned = requireConclusive(await records.pinned(id, { signal }))
       for (const cid of pinned) await pins.unpin(CID.parse(cid), { signal, isAutomatic: true })
       if (pinned.length > 0) await records.setPinned(id, [], { signal })
       await pins.pool.remove(id, { signal, skipsTrash: true })
@@ -106,9 +108,9 @@ export class PlainCopies {
    */
   async #roots(successor: Successor, signal: AbortSignal): Promise<CID[]> {
     const { records } = this.#deps
-    const roots = await records.kept(this.#job.ids, { signal })
+    const roots = requireConclusive(await records.kept(this.#job.ids, { signal }))
     for (const id of this.#job.ids) {
-      const found = await records.access.get(registerPrefix + id, { signal })
+      const found = requireConclusive(await records.access.get(registerPrefix + id, { signal }))
       for (const position of registerIn({ isAuthor: () => true }, found).writers)
         if (position.staged.length > 0 && !hasSeen((await successor.open()).state.state.vector, position))
           roots.push(position.state)
@@ -126,7 +128,9 @@ export class PlainCopies {
     const { records, membership, pins } = this.#deps
     const readers = this.#deps.private.deps.ledger.state.folders.get(this.#job.to)?.readers
     const unreached = new Set<PeerId>()
-    const heads = (await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached })))).flat()
+    const heads = joinReads(await Promise.all(this.#job.ids.map((id) => records.heads(id, { signal, unreached }))))
+    if (heads instanceof Inconclusive) return [...unreached].sort()
+
     const members = membership.members().flatMap(({ peer, state }) => (state === 'left' ? [] : [peer]))
     const others = heads
       .filter(({ peer }) => peer !== membership.self)

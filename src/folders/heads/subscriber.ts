@@ -1,4 +1,5 @@
 // Follows the heads that other machines publish for a folder, and merges their states into this machine's.
+
 import type { CID } from 'multiformats/cid'
 import { SharedWork, withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
@@ -8,6 +9,7 @@ import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -51,7 +53,7 @@ const isUngrouped = ({ root, grouped }: Head): boolean => grouped?.equals(root) 
 
 /** What a merge of all heads has missed. */
 export interface MergeGaps {
-  /** Members that are not considered dead, but did not answer the listing of heads. */
+  /** Members that did not answer the listing of heads. Dead ones count only if that made it inconclusive. */
   unreached: PeerId[]
   /** Members whose state could not be fetched. */
   unmerged: PeerId[]
@@ -63,6 +65,8 @@ export class HeadSubscriber extends WakeableWorker {
   readonly name: string
   /** True if the last listing showed this machine's head as missing, outdated or dated in the future. */
   isOwnHeadWrong = false
+  /** Set if the last listing was inconclusive, so that heads may be missing. */
+  doubt: Error | undefined
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
@@ -121,17 +125,24 @@ export class HeadSubscriber extends WakeableWorker {
     this.wake()
   }
 
-  async refresh(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<void> {
+  /** Reads the heads and the retention period. Returns false if too few members answered to rely on them. */
+  async refresh(signal: AbortSignal, wake = this.wake, unreached = new Set<PeerId>()): Promise<boolean> {
     const { records, membership, clock } = this.#deps
     const events = this.#folder.activity?.parentEvents
     let own: Head | undefined
     const silent = new Set(this.#heads.keys())
-    for (const id of this.#ids)
-      for (const head of await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })) {
+    let doubt: Error | undefined
+    for (const id of this.#ids) {
+      const listed = await records.heads(id, { signal, unreached, onAny: (head) => this.#noteOwn(head) })
+      if (listed instanceof Inconclusive) doubt = listed.error
+      for (const head of acceptPartial(listed)) {
         silent.delete(head.peer)
         if (head.peer === membership.self) own ??= head
         this.recordHead(head.peer, head, wake)
       }
+    }
+    this.doubt = doubt
+
     this.isOwnHeadWrong =
       !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
     // Drop a head that was not listed only if its machine has closed the folder. It may just be unreachable.
@@ -140,6 +151,7 @@ export class HeadSubscriber extends WakeableWorker {
         if (await records.hasClosed(id, peer, { signal })) this.recordHead(peer, undefined, wake)
     await this.#folder.retention.refresh(this.#ids, { signal })
     if (this.#isConfirmed && unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+    return doubt === undefined
   }
 
   #noteOwn({ peer, root, grouped }: Head): void {
@@ -188,12 +200,12 @@ export class HeadSubscriber extends WakeableWorker {
     const isMissed = ({ peer, root }: Head): boolean =>
       this.#unavailable.get(peer) === `${root}` && this.#joined.get(peer) !== `${root}` && !this.#hasLeft(peer)
     const gaps = {
-      unreached: [...silent].filter((peer) => membership.member(peer)?.liveness !== 'dead'),
+      unreached: [...silent].filter((peer) => this.doubt || membership.member(peer)?.liveness !== 'dead'),
       unmerged: heads.filter(isMissed).map(({ peer }) => peer),
       scanning: heads.flatMap(({ peer, isScanning }) => (isScanning && !this.#isAway(peer) ? [peer] : [])),
     }
     if (!hasFailed && heads.length > 0) return gaps
-    const kept = await records.kept(this.#ids, { signal }).catch(() => [])
+    const kept = await records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
     for (const root of [...(await this.#heldStates(signal)), ...kept]) await attempt(root, true)
     if (!state.cid && heads.length + kept.length > 0) {
       const why = `no machine that has the file list of the folder '${options.name}' can be reached`
@@ -249,13 +261,18 @@ export class HeadSubscriber extends WakeableWorker {
     }
     const result = await this.#joinAll(signal)
     if (arrival.isComplete) return result
-    const isExpected =
-      this.#folder.others.length > 0 || (await this.#deps.records.kept(this.#ids, { signal })).length > 0
+    const isExpected = this.#folder.others.length > 0 || (await this.#mayBeKept(signal))
     if (arrival.afterRound({ hasState: state.cid !== undefined, isExpected })) return result
     // List the heads again only if none is known. Each listed head wakes this worker, which would then loop forever.
     this.#isAskDue ||= this.#heads.size === 0
     this.#keptAtMs = Number.NEGATIVE_INFINITY
     return { next: 'later', delayMs: isExpected ? folderLimits.retryMs : folderLimits.firstStateMs }
+  }
+
+  /** False if it is certain that no member keeps a state of the folder. */
+  async #mayBeKept(signal: AbortSignal): Promise<boolean> {
+    const kept = await this.#deps.records.kept(this.#ids, { signal })
+    return kept instanceof Inconclusive || kept.length > 0
   }
 
   async #joinAll(signal: AbortSignal): Promise<StepResult> {
@@ -353,7 +370,10 @@ export class HeadSubscriber extends WakeableWorker {
     const { records, clock, log } = this.#deps
     // Limit how often this runs: each unavailable state costs a full search, which delays merging new heads.
     if (clock.monotonicMs() - this.#keptAtMs < folderLimits.headsEveryMs) return
-    for (const root of [...(await this.#heldStates(signal)), ...(await records.kept(this.#ids, { signal }))])
+    for (const root of [
+      ...(await this.#heldStates(signal)),
+      ...acceptPartial(await records.kept(this.#ids, { signal })),
+    ])
       await this.#join(root, signal).catch((error: unknown) => {
         signal.throwIfAborted()
         log.debug(`the folder state that members store cannot be fetched now: ${sentenceOf(error)}`)

@@ -1,6 +1,8 @@
 // The setting for whether a bucket answers reads without a majority. Writing its record needs no majority, so that it
 // can be changed even when only one machine is left.
+
 import type { Abortable } from '../../base/abort.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import type { RecordAccess } from '../registry/records.ts'
 
 export const readPolicies = ['strict', 'available'] as const
@@ -22,14 +24,14 @@ export async function readPolicyOf({ ids, records }: Folder, { signal }: Abortab
     ids.map((id) => records.get(prefix + id, { signal }).catch(() => signal?.throwIfAborted())),
   )
   const values = found
-    .flatMap((record) => record?.siblings ?? [])
+    .flatMap((record) => acceptPartial(record)?.siblings ?? [])
     .map(({ value }) => value && Buffer.from(value).toString())
   return values.length > 0 && values.every((value) => value === 'available') ? 'available' : 'strict'
 }
 
 export async function setReadPolicy({ ids, records }: Folder, policy: ReadPolicy, options: Abortable): Promise<void> {
   for (const id of ids) {
-    const { context } = await records.get(prefix + id, options).catch(() => ({ context: 'none' }))
+    const { context } = await records.get(prefix + id, options).then(acceptPartial, () => ({ context: 'none' }))
     await records.put(prefix + id, Buffer.from(policy), { ...options, context })
   }
 }

@@ -245,8 +245,8 @@ export class OpenFolder implements AsyncDisposable {
     return fetcher.session(root, lease, { ...options, hints: peersOf(membership, this.#heads.values()) })
   }
 
-  /** Reads the other machines' heads and the retention period again. */
-  refresh(signal: AbortSignal): Promise<void> {
+  /** Reads the other machines' heads and the retention period again. False if too few members answered to rely on them. */
+  refresh(signal: AbortSignal): Promise<boolean> {
     return this.#subscriber.refresh(signal)
   }
 

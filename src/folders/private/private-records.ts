@@ -1,12 +1,14 @@
 // The records of one private folder. They are kept in the vault with encrypted values, under keys that do not reveal
 // the folder's name, and count only if an authorized machine has signed them. The newest head of each machine is
 // remembered, so that a holder cannot roll a reader back by offering an older one.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
+import { acceptPartial, type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table } from '../../core/ports.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
@@ -49,17 +51,21 @@ export class PrivateRecords extends FolderRecords {
       this.#newest.set(peer as PeerId, decodeHead(peer as PeerId, bytes))
   }
 
-  override async heads(id: string, options: HeadsOptions = {}): Promise<Head[]> {
+  override async heads(id: string, options: HeadsOptions = {}): Promise<Concluded<Head[]>> {
     const { self, log } = this.#deps
     // Copy the known heads first. Otherwise a newer head that arrives while the list is read would make the listed one
     // look like a rollback.
     const before = new Map(this.#newest)
-    const listed = new Map((await super.heads(id, options)).map((head) => [head.peer, head]))
+    const read = await super.heads(id, options)
+    const listed = new Map(acceptPartial(read).map((head) => [head.peer, head]))
     for (const head of listed.values()) await this.#remember(head)
     const isSetBack = (peer: PeerId): boolean => sequenceOf(listed.get(peer)) < sequenceOf(before.get(peer))
     const own = this.#newest.get(self)
     if (own && isSetBack(self) && this.#counts(self)) await this.publishHead(id, own, options)
     const heads = [...this.#newest.values()].filter(({ peer }) => this.#counts(peer))
+
+    // A head that is out of reach is no evidence of a rollback.
+    if (read instanceof Inconclusive) return mapRead(read, () => heads.map((head) => this.#authorized(head)))
     return heads.map((head) => {
       if (head.peer === self || !isSetBack(head.peer)) return this.#authorized(head)
       log.warn(`in a private folder, ${head.machine}: ${rollbackText}`)
@@ -174,14 +180,15 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
   }
   return {
     async get(key, options) {
-      const found = opened(await records.get(keyOf(key), options))
-      return key.startsWith('folder/') && key !== shown ? { ...found, key, siblings: [] } : found
+      const isOtherFolder = key.startsWith('folder/') && key !== shown
+      const read = await records.get(keyOf(key), options)
+      return mapRead(read, (found) => (isOtherFolder ? { ...opened(found), key, siblings: [] } : opened(found)))
     },
     put: async (key, value, options) => await records.put(keyOf(key), (await keys.current(id)).seal(value), options),
     remove: (key, options) => records.remove(keyOf(key), options),
     async list(prefix, options) {
-      const page = await records.list(prefixOf(prefix), options)
-      return { ...page, entries: page.entries.map(opened) }
+      const read = await records.list(prefixOf(prefix), options)
+      return mapRead(read, (page) => ({ ...page, entries: page.entries.map(opened) }))
     },
     isOwner: (key) => records.isOwner(keyOf(key)),
     beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),

@@ -1,12 +1,14 @@
 // Sends a private folder's ciphertext to a visitor: a peer that has proven possession of a recovery key or kit. Serving
 // needs no folder key, so a storage machine can do it alone. Missing blocks are fetched from other members, if any are
 // left.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import { ByteReader, varintBytes } from '../../base/frames.ts'
 import { chunksOf } from '../../base/parallel.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel } from '../../core/ports.ts'
 import { keyIdIn, labelBytes } from '../../core/sealed.ts'
@@ -177,8 +179,10 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
   if (!isMember || !folders) return void (await send(channel, { ...noRecords, ungrouped: undefined }))
   const valuesOf = ({ siblings }: Found, author?: PeerId): Uint8Array[] =>
     siblings.flatMap((one) => (one.value && one.author === (author ?? one.author) ? [one.value] : []))
-  const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await records.get(key, options))
-  const definition = await records.get(`folder/${id}`, options)
+  // The other members may be lost for good. The restoring machine combines all answers, and reports what they lack.
+  const find = async (key: string): Promise<Found> => acceptPartial(await records.get(key, options))
+  const read = async (key: string): Promise<Uint8Array[]> => valuesOf(await find(key))
+  const definition = await find(`folder/${id}`)
   await send(channel, {
     kind: 'records',
     definitions: valuesOf(definition),
@@ -192,8 +196,7 @@ async function sendRecords(deps: RecoveryServerDeps, channel: Channel, id: strin
   const heads: { peer: PeerId; sealed: Uint8Array }[] = []
   for (const peer of ledger.state.folders.get(id)!.readers.keys()) {
     if (!isAuthorIn(ledger.state, id, peer)) continue
-    for (const sealed of valuesOf(await records.get(`folder-head/${id}/${peer}`, options), peer))
-      heads.push({ peer, sealed })
+    for (const sealed of valuesOf(await find(`folder-head/${id}/${peer}`), peer)) heads.push({ peer, sealed })
   }
   for (const head of heads) await send(channel, { kind: 'head', head })
   return new Ungrouped({ ...deps, folders }, id, heads)

@@ -2,8 +2,10 @@
 // machine. They are that machine's own last writes before it lost write access, or those of another former writer.
 // Nobody merges such a state, so it would differ from the others' for ever. The machine takes the writers' state again;
 // its files stay, and those that differ become local changes.
+
 import type { Abortable } from '../../base/abort.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { Inconclusive } from '../../core/inconclusive.ts'
 import { mergeable } from '../heads/subscriber.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
@@ -44,7 +46,9 @@ export class RejectedChanges implements Worker {
     const { cid, state } = shared
     if (!cid || mergeable(others).some(({ root }) => root.equals(cid))) return false
     // Read all heads, since `others` omits the writers that have closed the folder or have left the cluster.
-    const heads = mergeable(await this.#folder.records.heads(options.id, { signal }))
+    const listed = await this.#folder.records.heads(options.id, { signal })
+    if (listed instanceof Inconclusive) return false
+    const heads = mergeable(listed)
     if (heads.length === 0 || heads.some(({ root }) => root.equals(cid))) return false
     const accepted = await Promise.all(heads.map(({ root }) => readState(shared.reader, root, { signal })))
     const rejected = [...state.vector].filter(([writer, count]) =>

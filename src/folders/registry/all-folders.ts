@@ -6,6 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
 import { requireName } from '../../content/records/names.ts'
 import { CoreError } from '../../core/block.ts'
+import { acceptPartial, type Concluded, joinReads, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import type { Conversions } from '../conversion/conversions.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
 import type { OpenFolder } from '../open/open-folder.ts'
@@ -117,20 +118,21 @@ export class AllFolders implements AsyncDisposable {
   readonly ended: Pick<Folders['ended'], 'list' | 'restore'> = {
     list: async (options) => {
       const lists = await Promise.all((await this.#sets()).map(({ ended }) => ended.list(options)))
-      return lists.flat().sort((a, b) => b.atMs - a.atMs)
+      return mapRead(joinReads(lists), (all) => all.sort((a, b) => b.atMs - a.atMs))
     },
     restore: async (ended: Ended, options) => {
       await this.#withId(ended.ids[0]!).ended.restore(ended, options)
     },
   }
 
-  async *known(options: Abortable = {}): AsyncGenerator<Definition> {
-    for (const folders of await this.#sets()) yield* folders.known(options)
+  async known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
+    const sets = await this.#sets()
+    return joinReads(await Promise.all(sets.map((folders) => folders.known(options))))
   }
 
-  /** True if the members know a plain folder of this name. */
+  /** True if the members know a plain folder of this name. Throws QUORUM_UNAVAILABLE. */
   async isPlain(name: string, options: Abortable): Promise<boolean> {
-    return (await this.#plainDefinition(name, options)) !== undefined
+    return requireConclusive(await this.#plainDefinition(name, options)) !== undefined
   }
 
   /**
@@ -138,7 +140,8 @@ export class AllFolders implements AsyncDisposable {
    * FOLDER_PAUSED if it was replaced or is being made private.
    */
   readonly requireCurrent = async ({ options: { id, name } }: OpenFolder, signal: AbortSignal): Promise<void> => {
-    const known = this.#withId(id) === this.plain ? await this.#records.get(name, { signal }) : undefined
+    const known =
+      this.#withId(id) === this.plain ? acceptPartial(await this.#records.read(name, { signal })) : undefined
     if (known) this.plain.names.applyDefinition(known)
     if (known?.converted.some(({ ids }) => ids.includes(id))) throw beingConverted(name)
     if (known?.isEnded) throw new FoldersError('FOLDER_UNKNOWN', `the folder '${name}' has been removed`)
@@ -197,7 +200,7 @@ export class AllFolders implements AsyncDisposable {
 
   /** The name of the plain folder with this name or ID; undefined if the members know none. */
   async plainName(typed: string, options: Abortable): Promise<string | undefined> {
-    return (await this.#plainDefinition(typed, options))?.name
+    return requireConclusive(await this.#plainDefinition(typed, options))?.name
   }
 
   /** The private folder with this name or ID. Undefined for a plain or unknown folder. */
@@ -243,14 +246,13 @@ export class AllFolders implements AsyncDisposable {
    * Finds a plain folder by name or ID. It lists all plain folders, since a lookup by name could reveal a private
    * folder's name.
    */
-  async #plainDefinition(typed: string, options: Abortable): Promise<Definition | undefined> {
-    const [name, id] = [typed.normalize('NFC'), plainIdIn(typed)]
-    let named: Definition | undefined
-    for await (const folder of this.#records.list(options)) {
-      if (id === undefined ? folder.name === name : folder.ids.includes(id)) return folder
-      if (folder.name === name) named = folder
-    }
-    return named
+  async #plainDefinition(typed: string, options: Abortable): Promise<Concluded<Definition | undefined>> {
+    const id = plainIdIn(typed)
+    const read = await this.#records.list(options)
+    const all = acceptPartial(read)
+    const withId = all.find(({ ids }) => id !== undefined && ids.includes(id))
+    const found = withId ?? all.find(({ name }) => name === typed.normalize('NFC'))
+    return found ?? mapRead(read, () => undefined)
   }
 
   /** All folders of this name, if one of them is private. Otherwise empty, because plain names are unique. */
@@ -258,9 +260,9 @@ export class AllFolders implements AsyncDisposable {
     const found: Namesake[] = []
     for (const one of await this.private.current())
       if (one.name === name && one.access !== 'none' && !this.conversions.isHidden(one.id))
-        if (one.folders.get(name) || (await isDefined(one, options)))
+        if (one.folders.get(name) || requireConclusive(await isDefined(one, options)))
           found.push({ id: one.id, path: one.folders.get(name)?.options.path })
-    const plain = found.length > 0 && (await this.#plainDefinition(name, options))
+    const plain = found.length > 0 && requireConclusive(await this.#plainDefinition(name, options))
     return plain ? [...found, { id: plain.ids[0]!, path: this.plain.get(name)?.options.path }] : found
   }
 
@@ -297,8 +299,9 @@ export class AllFolders implements AsyncDisposable {
     const open = named.length > 0 ? this.#openRoute(name) : plain
     if (open) return open
     const defined: PrivateFolder[] = []
-    for (const one of named) if (one.access !== 'none' && (await isDefined(one, options))) defined.push(one)
-    const plainIds = (await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
+    for (const one of named)
+      if (one.access !== 'none' && requireConclusive(await isDefined(one, options))) defined.push(one)
+    const plainIds = requireConclusive(await this.#plainDefinition(name, options))?.ids.slice(0, 1) ?? []
     const [hasPlain, namesakes] = [plainIds.length > 0, [...defined, ...plainIds.map((id) => ({ id }))]]
     if (namesakes.length > 1) throw ambiguousName(name, namesakes)
     if (defined[0]) return { folders: defined[0].folders, name: defined[0].name, private: defined[0] }
@@ -317,9 +320,10 @@ export class AllFolders implements AsyncDisposable {
 
   async #requireNew(request: OpenFolderRequest & Abortable, { isPrivate }: { isPrivate: boolean }): Promise<void> {
     const name = request.name.normalize('NFC')
-    let exists = isPrivate && (await this.isPlain(name, request))
+    // A folder can be created offline. If its name turns out to be taken, IDs tell the two apart.
+    let exists = isPrivate && acceptPartial(await this.#plainDefinition(name, request)) !== undefined
     for (const one of await this.private.current())
-      exists ||= one.name === name && one.access !== 'none' && (await isDefined(one, request))
+      exists ||= one.name === name && one.access !== 'none' && acceptPartial(await isDefined(one, request))
     if (exists)
       throw new FoldersError('FOLDER_EXISTS', `the folder '${name}' exists already; choose another name with --name`)
     // Plain folders are checked against each other by `Folders`, whose errors give better advice.
@@ -331,8 +335,8 @@ export class AllFolders implements AsyncDisposable {
 async function isDefined(
   { records, name }: { records: FolderRecords; name: string },
   options: Abortable,
-): Promise<boolean> {
-  return (await records.get(name, options))?.isEnded === false
+): Promise<Concluded<boolean>> {
+  return mapRead(await records.read(name, options), (found) => found?.isEnded === false)
 }
 
 function beingConverted(name: string): FoldersError {

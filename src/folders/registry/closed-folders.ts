@@ -10,6 +10,7 @@ import { lazy } from '../../base/lazy.ts'
 import type { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { isSubject, proversOf } from '../../content/pins/verdict.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import { equalRights, may } from '../../core/rights.ts'
@@ -100,7 +101,7 @@ export class ClosedFolders extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { table, records, log } = this.#deps
-    const allEnded = lazy(() => records.ended({ signal }))
+    const allEnded = lazy(() => records.ended({ signal }).then(requireConclusive))
     let isDone = true
     for (const one of closedRows(table)) {
       await this.#release(one, allEnded, { signal }).catch((error: unknown) => {
@@ -124,7 +125,7 @@ export class ClosedFolders extends WakeableWorker {
     const ended = hasEnded ? (await allEnded()).find(({ ids }) => ids.includes(id)) : undefined
     if (ended?.sparedMs && ended.atMs > pins.passed.expiredBeforeMs(ended.sparedMs)) return
     if (hasEnded) {
-      const pinned = await records.pinned(id, options)
+      const pinned = requireConclusive(await records.pinned(id, options))
       for (const cid of pinned) await pins.unpin(CID.parse(cid), { ...options, isAutomatic: true })
       if (pinned.length > 0) await records.setPinned(id, [], options)
       await pins.pool.remove(id, options)
@@ -159,7 +160,7 @@ export class ClosedFolders extends WakeableWorker {
     if (isGrouped && set.covered?.equals(kept)) return grouped
     const own = await readState(store, kept, options)
     const { ids = [id] } = (await records.get(name, options)) ?? {}
-    const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
+    const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flatMap(acceptPartial)
     for (const { peer, root, isWhole } of heads) {
       const member = membership.member(peer)
       const isInGroups = isGrouped && isSubject(states, root)

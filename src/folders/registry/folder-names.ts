@@ -6,6 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
+import { Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { times } from '../../core/times.ts'
 import { counted } from '../../core/units.ts'
@@ -102,8 +103,9 @@ export class FolderNames implements Worker {
       if (this.#found ? this.#found.has(id) : members.has(by)) continue
       const found = (await records.find(name, options)) ?? (await records.renamed(id, options))
       if (found === 'unreached') continue
-      if (!found && !(await records.ended(options)).some(({ ids }) => ids.includes(id)))
-        await this.restore({ id, name }, options)
+      const ended = found ? [] : await records.ended(options)
+      if (ended instanceof Inconclusive) continue
+      if (!found && !ended.some(({ ids }) => ids.includes(id))) await this.restore({ id, name }, options)
       this.#found = (this.#found ?? new Set()).add(id)
     }
   }
@@ -114,7 +116,7 @@ export class FolderNames implements Worker {
    */
   async restore({ id, name }: { id: string; name: string }, options: Abortable): Promise<void> {
     const { records, log } = this.#deps
-    const all = await Array.fromAsync(records.list(options))
+    const all = requireConclusive(await records.list(options))
     if (all.some(({ ids }) => ids.includes(id))) return
     const origin = { ...this.origin(true), machine: 'restored' }
     const to = all.some((other) => other.name === name)
@@ -194,8 +196,12 @@ export class FolderNames implements Worker {
     // This machine may be returning to a cluster that knows the folder, or has removed it. In both cases, no definition
     // is written.
     const isOwn = ({ ids: others }: { ids: readonly string[] }): boolean => ids.some((id) => others.includes(id))
-    const all = [...(found ? [found] : []), ...(await Array.fromAsync(records.list(options)))]
-    let to = all.find(isOwn)?.name ?? (found?.isEnded && (await records.ended(options)).some(isOwn) ? name : undefined)
+    const others = await records.list(options)
+    if (others instanceof Inconclusive) return false
+    const all = [...(found ? [found] : []), ...others]
+    let to =
+      all.find(isOwn)?.name ??
+      (found?.isEnded && requireConclusive(await records.ended(options)).some(isOwn) ? name : undefined)
     if (to === undefined) {
       const origin = this.origin(false)
       const isFree = !all.some((other) => other.name === name && !other.isEnded)

@@ -7,6 +7,7 @@ import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns, TurnsByKey } from '../../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../../base/worker.ts'
+import { acceptPartial, type Concluded } from '../../core/inconclusive.ts'
 import type { TableOperation } from '../../core/ports.ts'
 import { type Relocation, setRelocation } from '../disk/index/closed-index.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
@@ -216,7 +217,7 @@ export class Folders implements AsyncDisposable {
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
   }
 
-  known(options: Abortable = {}): AsyncIterable<Definition> {
+  known(options: Abortable = {}): Promise<Concluded<Definition[]>> {
     return this.#deps.records.list(options)
   }
 
@@ -225,7 +226,8 @@ export class Folders implements AsyncDisposable {
     const [{ name }, { records, random }] = [request, this.#deps]
     return this.#turns.run(async () => {
       await requireUpgraded(this.#deps.pins, request, { signal })
-      const known = await records.get(name, { signal })
+      // Sharing works offline. If the name turns out to be taken, one of the two folders is renamed.
+      const known = acceptPartial(await records.read(name, { signal }))
       if (known && !known.isEnded) throw nameTaken(request, this.get(name)?.options.path)
       // Check that the name and the directory are free here before the definition is published.
       this.#requireFree(request)

@@ -2,6 +2,7 @@
 // cluster without roles it refuses nothing and announces nothing.
 
 import type { Abortable } from '../../base/abort.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import { type Action, equalRights, may, type Rights, requireRight } from '../../core/rights.ts'
 import { ReleaseIntent } from '../versions/release-intent.ts'
 import { chooseRetention, type Retention, type RetentionChange } from '../versions/retention.ts'
@@ -43,7 +44,8 @@ export class FolderGuard {
   ): Promise<RetentionSetting> {
     const { records, pins, clock } = this.#deps
     const local = open?.retention ?? { keepMs: initialMs, historyMaxBytes: undefined }
-    const present = chooseRetention(await records.retention(ids, { signal }), local.keepMs, this.#rights) ?? local
+    const settings = requireConclusive(await records.retention(ids, { signal }))
+    const present = chooseRetention(settings, local.keepMs, this.#rights) ?? local
     const { keepMs = present.keepMs, historyMaxBytes = present.historyMaxBytes } = change
     const isShorter = keepMs < present.keepMs
     if (this.hasRoles) {
@@ -74,7 +76,7 @@ export class FolderGuard {
     if (found?.isEnded && found.authors.some((peer) => may(this.#rights, peer, 'removeFolder'))) return true
     const isReleased = await pins.history.isFolderReleased(id, options)
     // `records.ended` covers folders that were removed before the cluster had roles.
-    if (isReleased || (await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
+    if (isReleased || requireConclusive(await records.ended(options)).some(({ ids }) => ids.includes(id))) return true
     if (isReleased === false) await records.set(name, { id, keepMs }, undefined, options)
     return false
   }

@@ -1,5 +1,6 @@
 // Reads the published states of a folder that is not open on this machine, without fetching their file lists.
 // A folder that has no state yet is shown as an empty directory.
+
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -7,6 +8,7 @@ import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { directoryBlocks } from '../../content/files/unixfs/directory.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import type { BlockStore, Fetcher, FetchOptions, Membership } from '../../core/ports.ts'
 import { mergeable } from '../heads/subscriber.ts'
 import { folderLimits } from '../limits.ts'
@@ -34,14 +36,14 @@ export async function storeEmptyDirectory(store: BlockStore, options: Abortable)
 
 /**
  * Fetches the states that the heads name, or else the states that members keep. Unreachable states are left out. The
- * state with the most writes comes first.
+ * state with the most writes comes first. Throws QUORUM_UNAVAILABLE.
  */
 export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
   const { records, membership } = deps
-  const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flat()
+  const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flatMap(requireConclusive)
   const roots = mergeable(heads).map(({ root }) => root)
   const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
-  return states[0]?.top ? states : await readStates(deps, await records.kept(ids, options), options)
+  return states[0]?.top ? states : await readStates(deps, requireConclusive(await records.kept(ids, options)), options)
 }
 
 async function readStates(

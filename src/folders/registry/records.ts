@@ -8,6 +8,15 @@ import { pinOf, prefixOfSet } from '../../content/pins/pin.ts'
 import { requireName } from '../../content/records/names.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
+import {
+  acceptPartial,
+  type Concluded,
+  Inconclusive,
+  joinReads,
+  mapRead,
+  pagesBelow,
+  requireConclusive,
+} from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { cid, count, flag, list, map, maybe, message, sentence, type TypeOf, text, word } from '../../core/shapes.ts'
@@ -179,14 +188,20 @@ export class FolderRecords {
     return this.#records
   }
 
-  /** Reads a folder's definition; undefined if none is known. Throws KEY_INVALID and what reading a record throws. */
+  /** Reads a folder's definition; undefined if there is none. Throws KEY_INVALID and QUORUM_UNAVAILABLE. */
   async get(name: string, options: Abortable = {}): Promise<Definition | undefined> {
-    return definitionOf(await this.#records.get(keyOf(name), options), this.#mayConvert)
+    return requireConclusive(await this.read(name, options))
+  }
+
+  /** Like `get`, for a caller that can go on without the answer. */
+  async read(name: string, options: Abortable = {}): Promise<Concluded<Definition | undefined>> {
+    return mapRead(await this.#records.get(keyOf(name), options), (found) => definitionOf(found, this.#mayConvert))
   }
 
   /** Like `get`, but returns `unreached` if too few members answered to rule out that the folder exists. */
   async find(name: string, options: Abortable = {}): Promise<Definition | 'unreached' | undefined> {
     const found = await this.#records.get(keyOf(name), options)
+    if (found instanceof Inconclusive) return 'unreached'
     return found.stale && found.siblings.length === 0 ? 'unreached' : definitionOf(found, this.#mayConvert)
   }
 
@@ -211,24 +226,24 @@ export class FolderRecords {
 
   /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */
   async renamed(id: string, options: Abortable = {}): Promise<Renamed | 'unreached' | undefined> {
-    const { stale, siblings } = await this.#records.get(renamedPrefix + id, options)
+    const { stale, siblings } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
     const all = siblings.flatMap(({ value }) => (value ? decoded(renames, value) : []))
     return all.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? (stale ? 'unreached' : undefined)
   }
 
   async setRenamed(id: string, renamed: Renamed, options: Abortable = {}): Promise<void> {
-    const { context } = await this.#records.get(renamedPrefix + id, options)
+    const { context } = acceptPartial(await this.#records.get(renamedPrefix + id, options))
     await this.#records.put(renamedPrefix + id, renames.encode(renamed), { ...options, context })
   }
 
   /** The folder's retention settings: none if they were never changed, several after concurrent changes. */
-  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<AuthoredRetention[]> {
-    const found = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
-    return found
-      .flatMap(({ siblings }) => siblings)
-      .flatMap(({ value, author }) =>
+  async retention(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<AuthoredRetention[]>> {
+    const settingsIn = ({ siblings }: Found): AuthoredRetention[] =>
+      siblings.flatMap(({ value, author }) =>
         (value ? decoded(retentionSettings, value) : []).map((one) => ({ ...one, author })),
       )
+    const reads = await Promise.all(Array.from(ids, (id) => this.#records.get(retentionPrefix + id, options)))
+    return joinReads(reads.map((read) => mapRead(read, settingsIn)))
   }
 
   async setRetention(ids: Iterable<string>, setting: RetentionSetting, options: Abortable = {}): Promise<void> {
@@ -243,31 +258,32 @@ export class FolderRecords {
     await this.#records.remove(keyOf(name), options)
   }
 
-  async *list({ signal }: Abortable = {}): AsyncGenerator<Definition> {
-    for await (const found of this.#all(folderPrefix, signal)) {
-      const folder = definitionOf(found, this.#mayConvert)
-      if (folder && !folder.isEnded) yield folder
-    }
+  async list(options: Abortable = {}): Promise<Concluded<Definition[]>> {
+    return mapRead(await this.#definitions(options), (all) => all.filter(({ isEnded }) => !isEnded))
   }
 
-  /** The IDs of the plain folders that have been made private. */
-  async converted({ signal }: Abortable = {}): Promise<string[]> {
-    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
-    return all.flatMap((folder) => folder?.converted.flatMap(({ ids }) => ids) ?? [])
+  /** The IDs of the plain folders that are known to have been made private. */
+  async converted(options: Abortable = {}): Promise<string[]> {
+    const all = acceptPartial(await this.#definitions(options))
+    return all.flatMap((folder) => folder.converted.flatMap(({ ids }) => ids))
   }
 
-  /** By ID, the names of the private folders that were plain before. */
-  async convertedNames({ signal }: Abortable = {}): Promise<Map<string, string>> {
-    const all = await Array.fromAsync(this.#all(folderPrefix, signal), (found) => definitionOf(found, this.#mayConvert))
-    return new Map(all.flatMap((folder) => folder?.converted.map(({ to }) => [to, folder.name] as const) ?? []))
+  /** By ID, the known names of the private folders that were plain before. */
+  async convertedNames(options: Abortable = {}): Promise<Map<string, string>> {
+    const all = acceptPartial(await this.#definitions(options))
+    return new Map(all.flatMap((folder) => folder.converted.map(({ to }) => [to, folder.name] as const)))
   }
 
-  async ended({ signal }: Abortable = {}): Promise<Ended[]> {
-    const found = await Array.fromAsync(this.#all(endedPrefix, signal))
-    const all = found.flatMap(({ siblings }) =>
-      siblings.flatMap(({ value }) => (value ? decoded(endings, value) : [])).slice(0, 1),
-    )
-    return all.filter(({ ids, states }) => ids.length > 0 && states.length > 0 && states.every(isCid))
+  #definitions(options: Abortable): Promise<Concluded<Definition[]>> {
+    return this.#all(folderPrefix, options, (found) => definitionOf(found, this.#mayConvert))
+  }
+
+  ended(options: Abortable = {}): Promise<Concluded<Ended[]>> {
+    return this.#all(endedPrefix, options, ({ siblings }) => {
+      const [one] = siblings.flatMap(({ value }) => (value ? decoded(endings, value) : []))
+      const isValid = one && one.ids.length > 0 && one.states.length > 0 && one.states.every(isCid)
+      return isValid ? one : undefined
+    })
   }
 
   async setEnded(one: Ended, options: Abortable = {}): Promise<void> {
@@ -289,20 +305,21 @@ export class FolderRecords {
   }
 
   /** The latest head of each machine that has the folder open. */
-  async heads(id: string, { signal, unreached, onAny }: HeadsOptions = {}): Promise<Head[]> {
-    const found: Head[] = []
-    for await (const record of this.#all(`${headPrefix}${id}/`, signal, unreached)) {
-      found.push(...headsIn(record).slice(0, 1))
-      if (!onAny) continue
-      for (const head of [...headsIn(record), ...(this.#replaced.get(record.key) ?? [])]) onAny(head)
-      this.#replaced.delete(record.key)
-    }
-    return found
+  heads(id: string, { onAny, ...options }: HeadsOptions = {}): Promise<Concluded<Head[]>> {
+    return this.#all(`${headPrefix}${id}/`, options, (record) => {
+      const found = headsIn(record)
+      if (onAny) {
+        for (const head of [...found, ...(this.#replaced.get(record.key) ?? [])]) onAny(head)
+        this.#replaced.delete(record.key)
+      }
+      return found[0]
+    })
   }
 
-  /** True if the machine has removed its head. */
+  /** True if the machine is known to have removed its head. */
   async hasClosed(id: string, peer: PeerId, options: Abortable = {}): Promise<boolean> {
-    return isClosed(await this.#records.get(`${headPrefix}${id}/${peer}`, options))
+    const found = await this.#records.get(`${headPrefix}${id}/${peer}`, options)
+    return !(found instanceof Inconclusive) && isClosed(found)
   }
 
   /** Publishes a head. Returns the heads of earlier runs that it has replaced. */
@@ -319,7 +336,7 @@ export class FolderRecords {
     if (this.#versions.has(key) && (await put(this.#versions.get(key))) <= 1) return []
     // Read the record and overwrite all its values. Otherwise a head from before a crash or a rollback would remain as
     // a sibling forever.
-    const found = await this.#records.get(key, options)
+    const found = acceptPartial(await this.#records.get(key, options))
     const replaced = headsIn(found)
     this.#replaced.set(key, [...replaced, ...(this.#replaced.get(key) ?? [])].slice(0, limits.recordSiblingsMax))
     if ((await put(found.context)) > 1) this.#versions.delete(key)
@@ -346,20 +363,22 @@ export class FolderRecords {
    * Reads the record that lists the CIDs of the folder's pinned states. Legacy replication and restores from the trash
    * write that record.
    */
-  async pinned(id: string, options: Abortable = {}): Promise<readonly string[]> {
-    const { siblings } = await this.#records.get(pinnedPrefix + id, options)
-    const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
-    return [...new Set(cids)].filter(isCid)
+  async pinned(id: string, options: Abortable = {}): Promise<Concluded<readonly string[]>> {
+    return mapRead(await this.#records.get(pinnedPrefix + id, options), ({ siblings }) => {
+      const cids = siblings.flatMap(({ value }) => (value ? decoded(pinned, value).flat() : []))
+      return [...new Set(cids)].filter(isCid)
+    })
   }
 
   /**
    * The states that members keep under a folder's IDs: for each ID the pinned states, then those in groups, oldest
    * first.
    */
-  async kept(ids: Iterable<string>, options: Abortable = {}): Promise<CID[]> {
-    const statesOf = async (id: string) => [...(await this.pinned(id, options)), ...(await this.#grouped(id, options))]
-    const all = await Promise.all(Array.from(ids, statesOf))
-    return Array.from(new Set(all.flat()), (text) => CID.parse(text))
+  async kept(ids: Iterable<string>, options: Abortable = {}): Promise<Concluded<CID[]>> {
+    const statesOf = async (id: string): Promise<Concluded<string[]>> =>
+      joinReads([await this.pinned(id, options), await this.#grouped(id, options)])
+    const all = joinReads(await Promise.all(Array.from(ids, statesOf)))
+    return mapRead(all, (texts) => Array.from(new Set(texts), (text) => CID.parse(text)))
   }
 
   /**
@@ -370,12 +389,13 @@ export class FolderRecords {
     return true
   }
 
-  async #grouped(id: string, { signal }: Abortable): Promise<string[]> {
-    const pins = await Array.fromAsync(this.#all(prefixOfSet(id), signal), pinOf)
-    const kept = pins
-      .filter((pin) => pin?.pinRequests.length)
-      .sort((a, b) => (a?.label?.atMs ?? 0) - (b?.label?.atMs ?? 0))
-    return kept.flatMap((pin) => pin?.group?.subject ?? []).filter(isCid)
+  async #grouped(id: string, options: Abortable): Promise<Concluded<string[]>> {
+    return mapRead(await this.#all(prefixOfSet(id), options, pinOf), (pins) => {
+      const kept = pins
+        .filter((pin) => pin.pinRequests.length)
+        .sort((a, b) => (a.label?.atMs ?? 0) - (b.label?.atMs ?? 0))
+      return kept.flatMap((pin) => pin.group?.subject ?? []).filter(isCid)
+    })
   }
 
   async setPinned(id: string, cids: readonly string[], options: Abortable = {}): Promise<void> {
@@ -397,14 +417,18 @@ export class FolderRecords {
     })
   }
 
-  async *#all(prefix: string, signal: AbortSignal | undefined, unreached?: Set<PeerId>): AsyncGenerator<Found> {
-    let after: string | undefined
-    do {
-      const page = await this.#records.list(prefix, { signal, ...(after !== undefined && { after }) })
-      for (const peer of page.unreached) unreached?.add(peer)
-      yield* page.entries
-      after = page.next
-    } while (after !== undefined)
+  /** Lists the records below a prefix, without those for which `decode` returns undefined. */
+  async #all<T>(
+    prefix: string,
+    { signal, unreached }: Omit<HeadsOptions, 'onAny'>,
+    decode: (found: Found) => T | undefined,
+  ): Promise<Concluded<T[]>> {
+    const pages: Concluded<T[]>[] = []
+    for await (const page of pagesBelow(this.#records, prefix, { signal })) {
+      for (const peer of acceptPartial(page).unreached) unreached?.add(peer)
+      pages.push(mapRead(page, ({ entries }) => entries.flatMap((found) => decode(found) ?? [])))
+    }
+    return joinReads(pages)
   }
 }
 

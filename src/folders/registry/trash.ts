@@ -3,6 +3,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import { type Concluded, mapRead, requireConclusive } from '../../core/inconclusive.ts'
 import { times } from '../../core/times.ts'
 import { FoldersError } from '../errors.ts'
 import { keptState } from '../state/roots.ts'
@@ -29,9 +30,9 @@ export class FolderTrash {
     const { records, store, clock } = this.#deps
     const states = new Set<string>()
     for (const id of ids) {
-      const published = (await records.heads(id, options)).map(({ root }) => root)
-      for (const state of [keptState(store.pins, id), ...published, ...(await records.kept([id], options))])
-        if (state) states.add(state.toString())
+      const published = requireConclusive(await records.heads(id, options)).map(({ root }) => root)
+      const kept = requireConclusive(await records.kept([id], options))
+      for (const state of [keptState(store.pins, id), ...published, ...kept]) if (state) states.add(state.toString())
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs }, options)
@@ -41,19 +42,19 @@ export class FolderTrash {
   /** Ends the grace period (`sparedMs`) of removed folders with this name, and returns their IDs. */
   async stopSparing(name: string, options: Abortable): Promise<string[]> {
     const { records, clock } = this.#deps
-    const spared = (await this.list(options)).filter((one) => one.name === name.normalize('NFC') && one.sparedMs)
+    const spared = requireConclusive(await this.list(options)).filter(
+      (one) => one.name === name.normalize('NFC') && one.sparedMs,
+    )
     const atMs = Math.max(0, Math.round(clock.nowMs()))
     for (const one of spared) await records.setEnded({ ...one, atMs, sparedMs: undefined }, options)
     return spared.flatMap(({ ids }) => ids)
   }
 
   /** The folders that can be restored, newest first. */
-  async list(options: Abortable): Promise<Ended[]> {
+  async list(options: Abortable): Promise<Concluded<Ended[]>> {
     const { records, pins } = this.#deps
-    const all = await records.ended(options)
-    return all
-      .filter((one) => one.atMs > pins.passed.expiredBeforeMs(restorableMs(one)))
-      .sort((a, b) => b.atMs - a.atMs)
+    const isRestorable = (one: Ended): boolean => one.atMs > pins.passed.expiredBeforeMs(restorableMs(one))
+    return mapRead(await records.ended(options), (all) => all.filter(isRestorable).sort((a, b) => b.atMs - a.atMs))
   }
 
   /**

@@ -1,8 +1,10 @@
 // The callbacks through which the pin layer queries a folder's map and records during replication. `FolderHooks`
 // documents them.
+
 import { CID } from 'multiformats/cid'
 import { discardingWriter } from '../../content/files/add/add.ts'
 import type { FolderHooks } from '../../content/pins/folder-set.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { mayHaveLocks, stateLocksSince } from '../locks/state-locks.ts'
 import { contentsSince } from '../map/contents.ts'
 import { decodeState, encodeState } from '../map/encoding.ts'
@@ -27,12 +29,12 @@ export function hooksOf(folder: OwningFolder, deps: ReplicationDeps): FolderHook
     purge: new ReleaseIntent(deps, id),
     legacy: {
       async holders(options) {
-        const last = (await records.pinned(id, options)).slice(-2)
+        const last = acceptPartial(await records.pinned(id, options)).slice(-2)
         const statuses = await Promise.all(last.map((root) => pins.status(CID.parse(root), options)))
         return statuses.flatMap((status) => status?.holders ?? [])
       },
       hasPins: async (options) =>
-        (await Promise.all(folder.ids.map((id) => records.pinned(id, options)))).flat().length > 0,
+        (await Promise.all(folder.ids.map((id) => records.pinned(id, options)))).flatMap(acceptPartial).length > 0,
       async release(options) {
         for (const id of folder.ids) await releaseStatePins(folder, deps, id, options)
       },

@@ -14,6 +14,7 @@ import type { MeasuredDag } from '../../content/files/read/dag.ts'
 import { Seen } from '../../content/files/read/dag.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import { causeOf } from '../../content/pins/verdict.ts'
+import { Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
@@ -140,7 +141,7 @@ export async function releaseStatePins(
   id: string,
   options: Abortable,
 ): Promise<void> {
-  const pinned = await records.pinned(id, options)
+  const pinned = requireConclusive(await records.pinned(id, options))
   const left: string[] = []
   for (const text of pinned) {
     const root = CID.parse(text)
@@ -193,6 +194,7 @@ export class LegacyStatePinner implements Worker {
     const machines = this.#machines(cid)
     if (!this.#isFirst(machines)) return later
     const pinned = await records.pinned(options.id, { signal })
+    if (pinned instanceof Inconclusive) return later
     const recent = pinned.slice(-pinnedStatesMax)
     const kept = await Promise.all(recent.map((root) => pins.status(CID.parse(root), { signal })))
     // While machines with the folder tend to sleep, keep as many copies on other members as before, or they would be

@@ -151,7 +151,7 @@ export class FolderReplication implements AsyncDisposable {
    * have withheld. Throws only if it is aborted.
    */
   async requestCheckpoint({ signal }: Abortable): Promise<void> {
-    const refresh = (signal: AbortSignal): Promise<void> => this.#folder.refresh(signal)
+    const refresh = (signal: AbortSignal): Promise<unknown> => this.#folder.refresh(signal)
     await withDeadline(this.#deps.clock, 1.5 * folderLimits.checkpointWaitMs, 'a checkpoint', refresh, {
       signal,
     }).catch(loggedUnlessAborted(this.#deps.log, 'complete a checkpoint', signal))

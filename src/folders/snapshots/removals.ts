@@ -1,7 +1,9 @@
 // Which snapshots have been removed. States are not signed, so a removal is a record that only admins can write, and every
 // machine applies it to its own state. What a machine has read is cached on disk, with what it has observed of each snapshot.
+
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Membership, Table } from '../../core/ports.ts'
 import { equalRights, may, type Rights } from '../../core/rights.ts'
@@ -119,7 +121,7 @@ export class Removals {
     const { records, rights = equalRights } = this.#deps
     const found = await Promise.all(this.#folder.ids.map((id) => records.access.get(recordPrefix + id, options)))
     return found
-      .flatMap(({ siblings }) => siblings)
+      .flatMap((read) => acceptPartial(read).siblings)
       .flatMap(({ value, author }) => {
         try {
           return value && may(rights, author, 'removeSnapshot') ? [values.decode(value)] : []

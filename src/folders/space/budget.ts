@@ -50,7 +50,7 @@ export class HistoryBudget implements Worker {
       if (!(await this.#folder.kept.watch.allowsRemoval(signal)))
         return { next: 'later', delayMs: folderLimits.retryMs }
       // Read the setting again before purging: the budget may have been raised while this machine was offline.
-      await this.#folder.refresh(signal)
+      if (!(await this.#folder.refresh(signal))) return idle
       if (retention.historyMaxBytes !== budgetBytes) return { next: 'now' }
       await state.purge([], { only: ({ dot }) => going.has(keyOfDot(dot)), signal })
       if (rights.hasRoles) await new ReleaseIntent(this.#deps, options.id).setDue()

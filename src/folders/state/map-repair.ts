@@ -7,6 +7,7 @@ import { backOffMs } from '../../base/backoff.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../core/block.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { times } from '../../core/times.ts'
 import { walkBlocks } from '../../core/walk.ts'
 import { currentLinksOf } from '../map/snapshots.ts'
@@ -128,7 +129,7 @@ export class MapRepair extends WakeableWorker implements Disposable {
     // A state in the groups may be much older. Use it only if the whole folder is in a local directory, which still has
     // the files written since.
     const { path, only } = folder.options
-    const kept = path !== undefined && !only ? await this.#deps.records.kept(folder.ids, { signal }) : []
+    const kept = path !== undefined && !only ? acceptPartial(await this.#deps.records.kept(folder.ids, { signal })) : []
     for (const root of [...folder.others.map((head) => head.root), ...kept.reverse()])
       if ((await this.#fetchMap(folder, root, signal))?.length === 0) return true
     return false

@@ -23,7 +23,7 @@ interface Folder {
   readonly others: readonly Head[]
   readonly ids: readonly string[]
   readonly retention: Pick<Retention, 'enforcedMs' | 'keepMs'>
-  refresh(signal: AbortSignal): Promise<void>
+  refresh(signal: AbortSignal): Promise<boolean>
 }
 
 /** When the state first had changes that are dated in the future, and the writes that it had seen then. */
@@ -70,8 +70,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
     // Read the retention period again before removing versions: it may have been extended while this machine was
     // offline.
     if ((await this.#expiredBeforeMs()) !== undefined) {
-      await this.#folder.refresh(signal)
-      await state.forget(() => this.#expiredBeforeMs(), { signal })
+      const isCertain = await this.#folder.refresh(signal)
+      if (isCertain) await state.forget(() => this.#expiredBeforeMs(), { signal })
     }
     if (!this.#isLeftToAdmin) await this.#expireMisdated(signal)
     if (this.#deps.rights?.hasRoles) await this.#announceRetention(signal)
@@ -102,8 +102,8 @@ export class VersionExpiry extends WakeableWorker implements ExpiryChecks {
       elapsedMs - atMs! >= Math.max(retention.enforcedMs(nowMs), times.folderForgetEveryMs)
     if (stored && atMs! <= elapsedAtMostMs) {
       if (!hasPassed()) return
-      await this.#folder.refresh(signal)
-      if (!hasPassed()) return
+      const isCertain = await this.#folder.refresh(signal)
+      if (!isCertain || !hasPassed()) return
       const vector = new Map(seen)
       const only = ({ untilMs, by, dot }: Version): boolean => untilMs > futureMs && hasSeen(vector, by ?? dot)
       await state.purge([], { only, signal })

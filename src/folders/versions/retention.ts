@@ -3,6 +3,7 @@
 
 import type { Abortable } from '../../base/abort.ts'
 import { Turns } from '../../base/turns.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import type { Table } from '../../core/ports.ts'
 import { equalRights, may, type Rights } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
@@ -91,7 +92,7 @@ export class Retention {
   refresh(ids: Iterable<string>, options: Abortable = {}): Promise<void> {
     return this.#turns.run(async () => {
       const { records, rights = equalRights } = this.#deps
-      const setting = chooseRetention(await records.retention(ids, options), this.keepMs, rights)
+      const setting = chooseRetention(acceptPartial(await records.retention(ids, options)), this.keepMs, rights)
       const fields = ['keepMs', 'atMs', 'historyMaxBytes'] as const
       if (!setting || fields.every((name) => setting[name] === this.#setting?.[name])) return
       await this.#deps.table.write([{ put: this.#key, value: retentionSettings.encode(setting) }])

@@ -12,6 +12,15 @@ import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import type { Found } from '../../content/records/types.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
+import {
+  acceptPartial,
+  type Concluded,
+  itemsOf,
+  joinReads,
+  mapRead,
+  pagesBelow,
+  requireConclusive,
+} from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
@@ -131,22 +140,24 @@ export class AccessKeys implements PeerKeys {
       const grant = this.#grantOf(known)
       return typeof grant === 'string' ? 'refused' : grant
     }
-    const { siblings } = await this.#deps.needMember().records.get(keyPrefix + id)
+    const { siblings } = await this.#read(id)
     return siblings.some(({ value }) => !value) ? 'removed' : 'unknown'
   }
 
   list: PeerKeys['list'] = (options = {}) => {
-    const infos = async (signal: AbortSignal): Promise<KeyInfo[]> =>
-      (await this.#all({ signal })).map((known) => this.#infoOf(known)).sort((a, b) => a.name.localeCompare(b.name))
+    const infos = async (signal: AbortSignal): Promise<Concluded<KeyInfo[]>> =>
+      mapRead(await this.#all({ signal }), (all) =>
+        all.map((known) => this.#infoOf(known)).sort((a, b) => a.name.localeCompare(b.name)),
+      )
     return this.#deps.operations.stream(options, async function* (signal) {
-      yield* await infos(signal)
+      yield* itemsOf(await infos(signal), options)
     })
   }
 
   remove: PeerKeys['remove'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { records, ledger, members } = this.#deps.needMember()
-      const known = named(await this.#all({ signal }), name)
+      const known = await this.#named(name, { signal })
       if (known.maker !== members.self) requireRight(ledger, members.self, 'removeOthersKey')
       await records.remove(keyPrefix + known.id, { signal })
       this.#cache().delete(known.id)
@@ -157,7 +168,7 @@ export class AccessKeys implements PeerKeys {
   keep: PeerKeys['keep'] = (name, options = {}) =>
     this.#deps.operations.run(options, async (signal) => {
       const { ledger, keys, envelopes, members } = this.#deps.needMember()
-      const known = named(await this.#all({ signal }), name)
+      const known = await this.#named(name, { signal })
       const { key, maker } = known
       if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
       if (key.isAdmin || key.isDevice)
@@ -187,7 +198,7 @@ export class AccessKeys implements PeerKeys {
         ?.values()
         .some((one) => one.memberUntilMs > 0 && !['admin', 'member'].includes(one.standing)) ||
       ledger.state.folders.values().some(({ readers }) => readers.values().some(({ level }) => level === 'none'))
-    return (hasLostRights ? await this.#all(options) : []).flatMap((known) => {
+    return (hasLostRights ? acceptPartial(await this.#all(options)) : []).flatMap((known) => {
       const [{ id, key }, why] = [known, this.#endingOf(known)]
       return why ? { id, name: key.name, why, mayBeKept: !key.isAdmin && !key.isDevice } : []
     })
@@ -237,13 +248,19 @@ export class AccessKeys implements PeerKeys {
     return { [Symbol.dispose]: stop }
   }
 
+  /** Throws QUORUM_UNAVAILABLE. A key's removal is final, so a single member's word for it is enough. */
+  async #read(id: string): Promise<Found> {
+    const read = await this.#deps.needMember().records.get(keyPrefix + id)
+    const found = acceptPartial(read)
+    return found.siblings.length > 0 ? found : requireConclusive(read)
+  }
+
   #known(id: string): Promise<Known | undefined> {
-    const { records } = this.#deps.needMember()
     const [cache, nowMs] = [this.#cache(), this.#deps.clock.monotonicMs()]
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
     // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
-    const known = records.get(keyPrefix + id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
+    const known = this.#read(id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
     // Do not cache a miss: a key that another machine has just created must work at once.
     const forget = (): void => void cache.delete(id)
@@ -269,16 +286,17 @@ export class AccessKeys implements PeerKeys {
     return cache
   }
 
-  async #all({ signal }: Abortable): Promise<Known[]> {
-    const { records } = this.#deps.needMember()
-    const all: Known[] = []
-    let after: string | undefined
-    do {
-      const page = await records.list(keyPrefix, { signal, ...(after !== undefined && { after }) })
-      all.push(...page.entries.flatMap((found) => knownIn(found) ?? []))
-      after = page.next
-    } while (after !== undefined)
-    return all
+  async #all({ signal }: Abortable): Promise<Concluded<Known[]>> {
+    const pages = await Array.fromAsync(pagesBelow(this.#deps.needMember().records, keyPrefix, { signal }))
+    const found = joinReads(pages.map((page) => mapRead(page, ({ entries }) => entries)))
+    return mapRead(found, (entries) => entries.flatMap((entry) => knownIn(entry) ?? []))
+  }
+
+  /** Finds a key by name or ID. One that is found can be removed however many members are away. */
+  async #named(name: string, options: Abortable): Promise<Known> {
+    const read = await this.#all(options)
+    const isFound = acceptPartial(read).some(({ id, key }) => id === name || key.name === name)
+    return named(isFound ? acceptPartial(read) : requireConclusive(read), name)
   }
 
   #grantOf(known: Known): Grant | Refusal {
@@ -315,7 +333,7 @@ export class AccessKeys implements PeerKeys {
   }
 
   async #names(options: Abortable): Promise<string[]> {
-    return (await this.#all(options)).map(({ key }) => key.name)
+    return acceptPartial(await this.#all(options)).map(({ key }) => key.name)
   }
 
   async #termsOf(
@@ -356,7 +374,7 @@ export class AccessKeys implements PeerKeys {
 
   /** The names of all plain folders, or undefined if there are none. */
   async #plainFolders(signal: AbortSignal): Promise<string[] | undefined> {
-    const all = await Array.fromAsync(this.#deps.needFolders().plain.known({ signal }), ({ name }) => name)
+    const all = requireConclusive(await this.#deps.needFolders().plain.known({ signal })).map(({ name }) => name)
     if (all.length > keyLimits.foldersMax)
       throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
     return all.length > 0 ? all : undefined

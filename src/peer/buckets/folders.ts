@@ -1,6 +1,7 @@
 // The folders of the cluster as a client with an access key may use them. Protocol adapters such as S3 and WebDAV reach
 // folders through this class, which checks the key's rights. A folder that is not open on this machine is opened
 // without a directory.
+
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PeerFolders } from '../../api/operations.ts'
@@ -12,6 +13,7 @@ import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { blockSpace, type DiskSpace, isSameDisk } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { Block, CoreError, codecs } from '../../core/block.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
 import { oldestEndMs } from '../../folders/map/trees.ts'
@@ -76,7 +78,7 @@ export class ServedFolders {
   /** The names of the folders that a key can read, sorted. */
   async names(grant: Grant, options: Abortable): Promise<string[]> {
     const names = new Set<string>()
-    for await (const { name, ids } of this.#deps.needFolders().known(options))
+    for (const { name, ids } of requireConclusive(await this.#deps.needFolders().known(options)))
       if (covers(grant, ids.find(isPrivateId) ?? name)) names.add(name)
     return [...names].sort()
   }

@@ -1,11 +1,13 @@
 // Tracks what users may have printed: whether a recovery key was ever shown, and the addresses in each kit. Both are
 // records without any secret. Release 0.3.0 wrote no such records, so keys and kits without a record are assumed to be
 // usable. A kit made with `preview` also has a record of whether its user has stored it.
+
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { isWanted, pinOf, prefixOfSet } from '../../content/pins/pin.ts'
 import { withoutPeerId } from '../../core/address.ts'
+import { Inconclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { flag, list, type Message, message, peerId, row, text } from '../../core/shapes.ts'
@@ -64,6 +66,7 @@ async function readValues<T>(
   // A storage machine has no such records.
   if (ledger.roleOf(members.self) === 'storage') return []
   const found = await records.get(key, { signal }).catch(() => signal?.throwIfAborted())
+  if (found instanceof Inconclusive) return undefined
   return found?.siblings.flatMap(({ value }) => (value ? decoded(format, value) : []))
 }
 
@@ -141,11 +144,12 @@ export async function paperFindings(
   return [...findings.sort((a, b) => Number(a.loss === 'zone') - Number(b.loss === 'zone')), ...doubts]
 }
 
-/** Whether the cluster still keeps the folder's content. The ledger cannot show that: it also lists removed folders. */
+/** Whether the cluster may still keep the folder's content. The ledger cannot show that: it also lists removed folders. */
 async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
   const groups = await components
     .vault()
     ?.records.list(prefixOfSet(id), { signal })
     .catch(() => signal?.throwIfAborted())
+  if (groups instanceof Inconclusive) return true
   return groups?.entries.flatMap((record) => pinOf(record) ?? []).some(isWanted) === true
 }

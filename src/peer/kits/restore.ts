@@ -8,6 +8,7 @@ import type { KitChecked, KitRestored } from '../../api/kits.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { CodedError, sentenceOf } from '../../base/errors.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { isRendezvous, underSetting } from '../../core/rendezvous.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import { type KitKey, parseKitKey } from '../../folders/private/kit-key.ts'
@@ -141,7 +142,7 @@ async function uncoveredBy(
   { folders }: Contents,
   options: Options,
 ): Promise<KitChecked['uncovered']> {
-  const known = await Array.fromAsync(needFolders().known(options))
+  const known = requireConclusive(await needFolders().known(options))
   return known
     .filter(({ ids }) => !folders.some(({ id }) => ids.includes(id)))
     .map(({ name, ids }) => ({ name, private: ids.some(isPrivateId) }))
@@ -206,7 +207,7 @@ async function placeFor(
   await environment.makeDirectory(path)
   const earlier = recoveredAt(folders, folder.id, path)
   if (earlier) return { name: earlier.name, path }
-  const taken = new Set(await Array.fromAsync(folders.known(options), ({ name }) => name))
+  const taken = new Set(acceptPartial(await folders.known(options)).map(({ name }) => name))
   let { name } = folder
   for (let number = 2; taken.has(name); number++) name = `${folder.name}-${number}`
   return { name, path }

@@ -1,5 +1,6 @@
 // Receives files through an upload link: enforces its limits and adds each file to the folder. No existing file is
 // replaced, and the response does not depend on the directory's contents, so a sender learns nothing about them.
+
 import * as commands from '../../advice/commands.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -9,6 +10,7 @@ import { FilesError } from '../../content/files/errors.ts'
 import { defaultProfile } from '../../content/files/unixfs/profiles.ts'
 import { foldedName } from '../../content/files/write/names.ts'
 import { isName } from '../../content/records/names.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { givenSize } from '../../core/units.ts'
 import { databaseOf } from '../../folders/disk/sqlite/journals.ts'
@@ -96,7 +98,7 @@ export class Receiving {
   async folderIds(signal: AbortSignal): Promise<Set<string> | undefined> {
     try {
       const folders = this.#deps.needFolders()
-      const known = await Array.fromAsync(folders.known({ signal }))
+      const known = requireConclusive(await folders.known({ signal }))
       return new Set([...folders.all(), ...known].flatMap(({ ids }) => ids))
     } catch {
       signal.throwIfAborted()

@@ -2,6 +2,7 @@
 // folder, and does not return an unrelated folder with the same name.
 
 import { type Clock, sleep } from '../../base/clock.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import { FoldersError } from '../../folders/errors.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
@@ -40,10 +41,11 @@ export async function attachFolder(deps: FindFolderDeps, row: MountRow, signal: 
   // When a folder is made private, the plain one closes before the private one takes over. If neither is open, let that
   // hand-over finish first.
   if (!openFolderOf(deps, row)) await folders.conversions.move(row.folderId, signal)
-  for await (const { ids } of openFolderOf(deps, row) ? [] : folders.known({ signal }))
+  const known = openFolderOf(deps, row) ? [] : await folders.known({ signal })
+  for (const { ids } of acceptPartial(known))
     if (ids.includes(row.folderId)) await folders.attach(typedIdOf(row.folderId), signal)
   const folder = openFolderOf(deps, row)
-  if (!folder) throw gone(row)
+  if (!folder) throw known instanceof Inconclusive ? known.error : gone(row)
   return folder
 }
 

@@ -7,7 +7,8 @@ import { backOffMs } from '../../base/backoff.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { Records } from '../../content/records/records.ts'
-import type { Found, Listed } from '../../content/records/types.ts'
+import type { Found } from '../../content/records/types.ts'
+import { acceptPartial, pagesBelow } from '../../core/inconclusive.ts'
 import { basicMachineName } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -94,12 +95,11 @@ export class MachineNameSync extends WakeableWorker {
   /** Reads the names from all members. Returns the members that did not answer. */
   async refresh(signal?: AbortSignal): Promise<PeerId[]> {
     const unreached: PeerId[] = []
-    for (const records of new Set(Object.values(this.#records())))
-      for (let after: string | undefined = ''; records && after !== undefined; ) {
-        const page: Listed = await records.list(machinePrefix, { signal, after })
+    for (const records of new Set(Object.values(this.#records()).filter((one) => one !== undefined)))
+      for await (const read of pagesBelow(records, machinePrefix, { signal })) {
+        const page = acceptPartial(read)
         for (const found of page.entries) this.#take(found)
         unreached.push(...page.unreached)
-        after = page.next
       }
     return unreached
   }
@@ -140,7 +140,7 @@ export class MachineNameSync extends WakeableWorker {
       ['', basic],
     ] as const) {
       const key = machinePrefix + members.self + suffix
-      const found = await records.get(key, { signal })
+      const found = acceptPartial(await records.get(key, { signal }))
       if (suffix === fullSuffix && full === basic && found.siblings.length === 0) continue
       if (found.siblings.length === 1 && nameIn(found)?.[1] === name) continue
       await records.put(key, Buffer.from(name), { signal, context: found.context })

@@ -1,5 +1,6 @@
 // Wires the commits and indexes of folders that are used as buckets. Any member may be asked to stage commits for the
 // others, which means that it keeps a temporary copy of their new content, whether or not it serves S3 itself.
+
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -7,6 +8,7 @@ import type { Random } from '../../base/random.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
 import type { Store } from '../../content/store/open.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Calls } from '../../core/ports.ts'
 import { registerPrefix } from '../../folders/commits/register.ts'
@@ -81,7 +83,7 @@ export async function registerKeys(
   { components, folders }: { components: Components; folders?: AllFolders | undefined },
   options: Abortable,
 ): Promise<string[]> {
-  const plain = await Array.fromAsync(folders?.plain.known(options) ?? [])
+  const plain = requireConclusive((await folders?.plain.known(options)) ?? [])
   const ids = [...plain, ...(folders?.all() ?? [])].flatMap(({ ids }) => ids)
   return [...new Set([...ids, ...components.ledger.state.folders.keys()])].map((id) => registerPrefix + id)
 }

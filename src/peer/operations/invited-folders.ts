@@ -1,9 +1,11 @@
 // Determines which private folders an invite grants. The ticket stores their IDs, so it never grants a folder that is
 // created later under the same name.
+
 import * as commands from '../../advice/commands.ts'
 import type { InviteOptions } from '../../api/cluster.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { CoreError } from '../../core/block.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import { folderName } from '../../core/input/names.ts'
 import { unknownFolder } from '../../folders/errors.ts'
 import type { PrivateFolder } from '../../folders/private/private-folder.ts'
@@ -32,7 +34,7 @@ export async function foldersToGrant(
   chosen: NonNullable<InviteOptions['folders']>,
   options: Abortable,
 ): Promise<PrivateFolder[]> {
-  const known = await Array.fromAsync(folders.known(options))
+  const known = requireConclusive(await folders.known(options))
   const readable = folders.private.all().filter(({ id }) => known.some(({ ids }) => ids.includes(id)))
   const find = (typed: string): PrivateFolder => {
     const name = folderName(typed).normalize('NFC')

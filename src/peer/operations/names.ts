@@ -97,7 +97,7 @@ export function localResolvers(
   return { folder, names: { get: async (name) => names.peek(name) }, ipns: { resolve } }
 }
 
-/** Throws STILL_NAMED if a name points at this content, or at a path inside it. */
+/** Throws STILL_NAMED if a name points at this content, or at a path inside it, and QUORUM_UNAVAILABLE if one may. */
 export async function requireUnnamed(
   { members, names }: Pick<Components, 'members' | 'names'>,
   cid: CID,
@@ -105,7 +105,7 @@ export async function requireUnnamed(
 ): Promise<void> {
   if (members.standing !== 'member') return
   const root = cid.toV1().toString()
-  for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one' })) {
+  for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one', partial: false })) {
     if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
     const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
     throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)

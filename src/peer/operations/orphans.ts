@@ -9,6 +9,7 @@ import { PinsError } from '../../content/pins/errors.ts'
 import { pinSetPrefix } from '../../content/pins/pin.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Orphan, Ruled } from '../../content/pins/ports.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
@@ -42,7 +43,7 @@ export async function manageOrphans(
   const cid =
     before.find((one) => one.id === release && one.cid)?.cid ??
     (release?.startsWith(pinSetPrefix) ? await components.pins.pinOfSet(release, { signal }) : undefined)
-  const known = release === undefined ? [] : await Array.fromAsync(folders().known({ signal }))
+  const known = release === undefined ? [] : requireConclusive(await folders().known({ signal }))
   const user = cid
     ? (await components.pins.status(CID.parse(cid), { signal }))?.cid
     : known.find(({ ids }) => ids.includes(id))?.name

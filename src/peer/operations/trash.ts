@@ -4,6 +4,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo } from '../../api/pins.ts'
+import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { Ended } from '../../folders/registry/records.ts'
@@ -40,15 +41,17 @@ export function peerTrash({
       }),
     pinList: ({ removed, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
-        const ended = (removed && (await folders()?.list({ signal }))) || []
+        const endings = (removed && (await folders()?.list({ signal }))) || []
+        const ended = acceptPartial(endings)
         for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
         const states = new Set(ended.flatMap(({ states }) => states))
         for await (const pin of listPins(pinning(), { removed, signal })) if (!states.has(pin.cid)) yield pin
+        requireConclusive(endings)
       }),
     pinRestore: (ref, options = {}) =>
       operations.run(options, async (signal) => {
         const trash = folders()
-        const ended = folderMeant((await trash?.list({ signal })) ?? [], ref)
+        const ended = folderMeant(acceptPartial(await trash?.list({ signal })) ?? [], ref)
         if (!trash || !ended)
           return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>
             restorePin(pinning(), await rootOf(content, resolved, signal), { signal }),

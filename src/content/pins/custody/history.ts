@@ -7,6 +7,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { parseCid } from '../../../core/cid.ts'
+import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { may, type Role } from '../../../core/rights.ts'
 import type { GroupsContext } from '../groups/groups.ts'
@@ -65,7 +66,7 @@ export class CustodyHistory {
   async claimPeriod(set: string, keepMs: number, options: Abortable): Promise<void> {
     const { records, rights } = this.#deps
     if (!rights.hasRoles || keepMs <= custodyTimes.folderMs) return
-    const record = await records.get(claimedPeriodKey(set), options)
+    const record = acceptPartial(await records.get(claimedPeriodKey(set), options))
     if (valuesOf(record, durations).some(({ ms }) => ms >= keepMs)) return
     await records.put(record.key, durations.encode({ ms: wholeMs(keepMs) }), { ...options, context: record.context })
   }
@@ -76,7 +77,7 @@ export class CustodyHistory {
    */
   async releaseEarlier(set: string, current: ReadonlyMap<string, GroupPin>, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    const all = new Map([...(await this.#deps.groups.list(set, options)), ...current])
+    const all = new Map([...requireConclusive(await this.#deps.groups.list(set, options)), ...current])
     await this.#writeAll(all.keys(), options, (key) => {
       const pin = all.get(key)!
       if (pin.pinRequests.length === 0) return this.#ending(pin, 0)
@@ -99,7 +100,10 @@ export class CustodyHistory {
 
   /** Like `releaseLocks`, for all groups of a folder that no longer has any locks. */
   async releaseAllLocks(set: string, options: Abortable): Promise<void> {
-    await this.releaseLocks(await this.#deps.groups.list(set, options), { ...options, isReplaced: false })
+    await this.releaseLocks(requireConclusive(await this.#deps.groups.list(set, options)), {
+      ...options,
+      isReplaced: false,
+    })
   }
 
   /** Marks a folder as removed, and releases its groups with effect from the end of the trash period. */
@@ -107,20 +111,20 @@ export class CustodyHistory {
     if (!this.mayRelease) return
     const { groups, trashMs, clock } = this.#deps
     await this.#write(endedKey(set), durations.encode({ ms: wholeMs(clock.nowMs()) }), options)
-    const all = await groups.list(set, options)
+    const all = requireConclusive(await groups.list(set, options))
     await this.#writeAll(all.keys(), options, (key) => this.#ending(all.get(key)!, trashMs))
   }
 
   /** Withdraws the releases of a folder that was restored from the trash. */
   async retainFolder(set: string, options: Abortable): Promise<void> {
     if (!this.mayRelease) return
-    await this.#writeAll((await this.#deps.groups.list(set, options)).keys(), options, () => undefined)
+    await this.#writeAll(requireConclusive(await this.#deps.groups.list(set, options)).keys(), options, () => undefined)
     await this.#write(endedKey(set), undefined, options)
   }
 
   /** True if an admin has removed the folder. Undefined if too few members answered to tell. */
   async isFolderReleased(set: string, options: Abortable): Promise<boolean | undefined> {
-    const record = await this.#deps.records.get(endedKey(set), options)
+    const record = acceptPartial(await this.#deps.records.get(endedKey(set), options))
     return valuesOf(record, durations, this.#deps.rights).length > 0 || (record.stale ? undefined : false)
   }
 
@@ -198,7 +202,7 @@ export class CustodyHistory {
   }
 
   async #keysOfPin(cid: CID, { set }: Pin, options: Abortable): Promise<string[]> {
-    const groups = set ? [...(await this.#deps.groups.list(set.id, options)).keys()] : []
+    const groups = set ? [...requireConclusive(await this.#deps.groups.list(set.id, options)).keys()] : []
     return [pinKey(cid), ...groups.filter(isOfPin)]
   }
 
@@ -223,7 +227,9 @@ export class CustodyHistory {
 
   async #write(key: string, value: Uint8Array | undefined, { signal }: Abortable): Promise<void> {
     const { records } = this.#deps
-    const { context, siblings } = await records.get(key, { signal })
+    const read = await records.get(key, { signal })
+    // A release that is to be withdrawn would stay in force if it was not found.
+    const { context, siblings } = value ? acceptPartial(read) : requireConclusive(read)
     if (value) await records.put(key, value, { context, signal })
     else if (siblings.some((sibling) => sibling.value)) await records.remove(key, { context, signal })
   }

@@ -4,6 +4,7 @@
 
 import { sentenceOf } from '../../../base/errors.ts'
 import type { StepResult, Worker } from '../../../base/worker.ts'
+import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import { counted } from '../../../core/units.ts'
 import type { GroupsContext } from '../groups/groups.ts'
 import { LockExpiry } from '../locks/expiry.ts'
@@ -135,7 +136,7 @@ export class CustodySweeper implements Worker, Disposable {
     const observed = custody.observed(key)
     if (observed && (custody.entries({ key }).length > 0 || custody.journal.has(key))) {
       const found = isReleasable(key)
-        ? valuesOf(await records.get(releasePrefix + key, { signal }), releases, rights)
+        ? valuesOf(acceptPartial(await records.get(releasePrefix + key, { signal })), releases, rights)
         : []
       const nowMs = clock.nowMs()
       const expiredMs = passed.expiredBeforeMs(periodMs + custodyTimes.bucketMs)
@@ -162,8 +163,11 @@ export class CustodySweeper implements Worker, Disposable {
     const { records, rights, table } = this.#deps
     const bytes = table.get(periodPrefix + set)
     const before = bytes ? periods.decode(bytes) : { statedMs: undefined, longestMs: 0 }
-    const stated = valuesOf(await records.get(statedPeriodKey(set), { signal }), durations, rights).map(({ ms }) => ms)
-    const claimed = valuesOf(await records.get(claimedPeriodKey(set), { signal }), durations).map(({ ms }) => ms)
+    // A period that is out of reach may be longer than the known ones, so nothing expires until it can be read.
+    const statement = requireConclusive(await records.get(statedPeriodKey(set), { signal }))
+    const claim = requireConclusive(await records.get(claimedPeriodKey(set), { signal }))
+    const stated = valuesOf(statement, durations, rights).map(({ ms }) => ms)
+    const claimed = valuesOf(claim, durations).map(({ ms }) => ms)
     const after = {
       statedMs: stated.length > 0 ? Math.max(...stated) : before.statedMs,
       longestMs: Math.max(before.longestMs, ...claimed),

@@ -96,6 +96,7 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { state, options: opened } = this.#folder
     const [{ cid }, { top }] = [state, state.state]
     const wasCovered = this.covered?.equals(cid) === true
+    const knowsAll = await this.knowsAllGroups(options)
     const states = await this.states(options)
     const isWorking = !opened.isView && !opened.isPaused
     const isCovered =
@@ -105,6 +106,8 @@ export class FolderGroups extends LiveSet implements FolderSet {
     const { lost, isOutdated } = await this.#lostFiles.find(states, options)
     const unproven = { ...withoutCopies(summary), ...(lost && { lost }) }
     if (lost?.files) return { ...unproven, state: 'unavailable' }
+    if (!knowsAll)
+      return { ...unproven, state: 'waiting', why: 'too few machines answer to count its copies', cause: 'away' }
     // If losses were found, the summary is valid only if the folder's state has not changed during the search.
     const isProven = isCovered && !isOutdated && (!lost || cid === state.cid)
     const why = opened.isPaused
@@ -138,20 +141,25 @@ export class FolderGroups extends LiveSet implements FolderSet {
   }
 
   async isProvenElsewhere(needed?: number): Promise<boolean> {
+    if (!this.worker.isLoaded || !(await this.knowsAllGroups({}))) return false
+
     const { self, readable, groups } = this.deps
     const isHolder = this.#folder.state.roots.keeps === 'all'
     const states = (await this.states({})).filter(({ pin }) => pin?.group.blocks !== 0)
     const cases = states.map((state) => ({ ...byOtherHolders(state, self, isHolder), ...(needed && { needed }) }))
     const isHeld = await groups.areJustified(cases)
-    return isHeld && this.worker.isLoaded && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
+    return isHeld && !this.mayHaveShrunk && !this.ungrouped().some((cid) => readable.has(cid))
   }
 
   async survey(options: Abortable): ReturnType<FolderSet['survey']> {
     const wasCovered = this.covered?.equals(this.#folder.state.cid) === true
     for (const id of this.#folder.ids) this.follow(id)
-    await this.refresh(options)
+    const isListed = await this.refresh(options)
     const states = await this.states(options)
-    return { states, isComplete: wasCovered && !this.mayHaveShrunk && !states.some(({ pin }) => pin?.group.missing) }
+    return {
+      states,
+      isComplete: isListed && wasCovered && !this.mayHaveShrunk && !states.some(({ pin }) => pin?.group.missing),
+    }
   }
 
   async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {

@@ -9,6 +9,7 @@ import { logged, loggedUnlessAborted } from '../../../base/failures.ts'
 import { chunksOf, eachOf } from '../../../base/parallel.ts'
 import type { Block } from '../../../core/block.ts'
 import { isSealed } from '../../../core/block.ts'
+import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../../core/inconclusive.ts'
 import type { RingMember } from '../../../core/member.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { BlockReader, Lease } from '../../../core/ports.ts'
@@ -20,7 +21,7 @@ import type { Probed } from '../folder-set.ts'
 import { pinLimits } from '../limits.ts'
 import type { HeldRevision } from '../messages.ts'
 import { decodePinOf, encodePin, type GroupPin, isGroup, mergePins, type Pin, pinOf, prefixOfSet } from '../pin.ts'
-import type { PinRecord, PinRecords, PinsSettings, Sealing } from '../ports.ts'
+import type { PinRecord, PinsSettings, Sealing } from '../ports.ts'
 import { askForProof, randomSample } from '../proof.ts'
 import { isJustified, type Justification } from '../safety/deletion.ts'
 import type { GroupState } from '../verdict.ts'
@@ -64,25 +65,23 @@ export class Groups {
     return this.#fixedBytes ?? groupBytesOf(this.#deps.membership.view())
   }
 
-  /** All groups of a set whose records can be reached, ended ones included. */
+  /** All groups of a set, ended ones included. */
   async list(
     set: string,
     { signal, unreached }: Abortable & { unreached?: Set<PeerId> } = {},
-  ): Promise<Map<string, GroupPin>> {
+  ): Promise<Concluded<Map<string, GroupPin>>> {
     const found = new Map<string, GroupPin>()
-    for (let after: string | undefined = prefixOfSet(set); after !== undefined; ) {
-      const page: Awaited<ReturnType<PinRecords['list']>> = await this.#deps.records.list(prefixOfSet(set), {
-        after,
-        signal,
-      })
+    let gap: Error | undefined
+    for await (const read of pagesBelow(this.#deps.records, prefixOfSet(set), { signal })) {
+      if (read instanceof Inconclusive) gap = read.error
+      const page = acceptPartial(read)
       for (const record of page.entries) {
         const pin = pinOf(record)
         if (isGroup(pin)) found.set(record.key, pin)
       }
       for (const peer of page.unreached) unreached?.add(peer)
-      after = page.next
     }
-    return found
+    return gap ? new Inconclusive(found, gap) : found
   }
 
   watch(set: string, listener: (key: string, pin: GroupPin) => void): () => void {
@@ -97,7 +96,7 @@ export class Groups {
    * merged later.
    */
   read(key: string, options: Abortable): Promise<PinRecord> {
-    return this.#deps.records.get(key, options).catch((error: unknown) => {
+    return this.#deps.records.get(key, options).then(acceptPartial, (error: unknown) => {
       if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
       return { key, siblings: [], context: 'none' }
     })

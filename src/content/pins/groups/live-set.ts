@@ -9,6 +9,7 @@ import { Breaks } from '../../../base/breaks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { logged, missingBlock, useFallback } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Lease } from '../../../core/ports.ts'
 import type { Kind } from '../../../core/walk.ts'
@@ -64,6 +65,8 @@ export class LiveSet implements StoredSet {
   readonly records = new Map<string, GroupPin>()
   /** Groups whose record was last found missing, or older than what this machine knows. */
   readonly unrecorded = new Set<string>()
+  /** True once a listing was conclusive. Until then `records` may lack groups, so proofs of them all show nothing. */
+  #isListed = false
   readonly #id: string
   readonly #stops = new Map<string, () => void>()
   /** Groups whose record is newer than the manifest that is kept here, or has ended. */
@@ -143,14 +146,27 @@ export class LiveSet implements StoredSet {
     if (hasChanged && (known || !isEnded)) this.onChange()
   }
 
-  async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<void> {
+  /** Lists the groups again. Returns false if silent members may know of further groups or revisions. */
+  async refresh(options: Abortable & { unreached?: Set<PeerId> }): Promise<boolean> {
     const unlisted = new Set(this.records.keys())
-    for (const id of this.#stops.keys())
-      for (const [key, pin] of await this.deps.groups.list(id, options)) {
+    let isConclusive = true
+    for (const id of this.#stops.keys()) {
+      const listed = await this.deps.groups.list(id, options)
+      if (listed instanceof Inconclusive) isConclusive = false
+      for (const [key, pin] of acceptPartial(listed)) {
         this.note(key, pin)
         unlisted.delete(key)
       }
+    }
+
     for (const key of unlisted) this.unrecorded.add(key)
+    this.#isListed ||= isConclusive
+    return isConclusive
+  }
+
+  /** False if silent members may have groups that this machine has never heard of. */
+  async knowsAllGroups(options: Abortable): Promise<boolean> {
+    return this.#isListed || (await this.refresh(options))
   }
 
   async states(options: Abortable): Promise<GroupState[]> {
@@ -166,6 +182,7 @@ export class LiveSet implements StoredSet {
   }
 
   async makesRedundant(options: Abortable): Promise<boolean> {
+    if (!(await this.knowsAllGroups(options))) return false
     return await this.deps.groups.areJustified((await this.states(options)).map(byHolders), options)
   }
 

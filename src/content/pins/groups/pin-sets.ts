@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
 import { hasAllBlocks, walkBlocks } from '../../../core/walk.ts'
@@ -180,7 +181,7 @@ export class PinSets extends WakeableWorker {
 
   /** The members that hold groups of a set, starting with the holders of its index groups. */
   async holders(set: GroupSet, options: Abortable): Promise<PeerId[]> {
-    const pins = [...(await this.#deps.groups.list(set.id, options)).values()]
+    const pins = [...acceptPartial(await this.#deps.groups.list(set.id, options)).values()]
     const { index = [], data = [] } = Object.groupBy(pins, ({ group }) => group.kind)
     return [...new Set([...index, ...data].flatMap(({ holders }) => holders))]
   }
@@ -252,6 +253,7 @@ export class PinSets extends WakeableWorker {
       groups.updateAll(keysOfSet(set), (one) => withoutRequests(one, () => true, time.nowMs()), { signal })
     const key = pinKey(CID.parse(group.group.subject!))
     const record = await records.get(key, { ownersOnly: true, signal })
+    if (record instanceof Inconclusive) return
     const pin = pinOf(record)
     if (record.stale || (!pin && record.acks < record.wanted)) return
     if (!pin && record.siblings.length > 0) {
@@ -282,7 +284,7 @@ export class PinSets extends WakeableWorker {
 
   async #convert(key: string, signal: AbortSignal): Promise<void> {
     const { records, groups, holdings } = this.#deps
-    const pin = pinOf(await records.get(key, { signal }))
+    const pin = pinOf(acceptPartial(await records.get(key, { signal })))
     if (pin?.set) await holdings.notePlacement(key, pin)
     if (!pin || pin.set || !isWanted(pin) || !(await this.isGrouped(pin, { signal }))) return
     // Wait until the record lists its proven holders, because only their copies count during the conversion.
@@ -304,7 +306,7 @@ export class PinSets extends WakeableWorker {
     if (!own?.set) return
     const states = await this.states(own.set, { signal })
     if (states.every((state) => !isStuck(state) && state.pin?.pinRequests.length)) return
-    const pin = pinOf(await records.get(key, { signal }))
+    const pin = pinOf(acceptPartial(await records.get(key, { signal })))
     if (pin) await holdings.notePlacement(key, pin)
     // A group without a record or pin request counts as lost only if all members are online. Otherwise its record may
     // just be out of reach.

@@ -11,6 +11,7 @@ import { chunksOf } from '../../../base/parallel.ts'
 import type { Random } from '../../../base/random.ts'
 import { Turns } from '../../../base/turns.ts'
 import { BlockIndex } from '../../../core/block-index.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import type { BlockReader, BlockStore, Table, TableOperation } from '../../../core/ports.ts'
 import type { NamedRoots } from '../../../core/roots.ts'
@@ -76,7 +77,7 @@ export class SealedIndex implements Disposable {
     this.#next ??= this.#turns.run(async () => {
       this.#next = undefined
       const { groups, log } = this.#deps
-      for (const [key, pin] of await groups.list(this.#id)) this.#note(key, pin)
+      for (const [key, pin] of acceptPartial(await groups.list(this.#id))) this.#note(key, pin)
       for (const [key, pin] of [...this.#records])
         await this.#read(key, pin).catch((error: unknown) => log.debug(`${key} was not indexed: ${sentenceOf(error)}`))
     })
@@ -96,7 +97,7 @@ export class SealedIndex implements Disposable {
       for (const name of store.pins.names(rootPrefix + prefixOfSet(this.#id))) {
         if (await isWhole(name)) continue
         const key = name.slice(rootPrefix.length)
-        const pin = (await groups.list(this.#id)).get(key)
+        const pin = acceptPartial(await groups.list(this.#id)).get(key)
         if (pin) await this.#read(key, pin, { isDamaged: true })
         isRepaired &&= await isWhole(name)
       }

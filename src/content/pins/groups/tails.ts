@@ -17,7 +17,7 @@ type TailsDeps = Pick<SetBuilderDeps, 'local' | 'groups' | 'self' | 'random'> & 
 
 interface KnownGroups {
   readonly records: ReadonlyMap<string, GroupPin>
-  refresh(options: Abortable & { unreached: Set<PeerId> }): Promise<void>
+  refresh(options: Abortable & { unreached: Set<PeerId> }): Promise<unknown>
 }
 
 export class Tails {
@@ -57,7 +57,7 @@ export class Tails {
 
   async #confirm({ signal }: Abortable): Promise<boolean> {
     const unreached = new Set<PeerId>()
-    const refresh = (signal: AbortSignal): Promise<void> => this.#set.refresh({ signal, unreached })
+    const refresh = (signal: AbortSignal): Promise<unknown> => this.#set.refresh({ signal, unreached })
     try {
       await withDeadline(this.#deps.clock, groupTimes.confirmMs, 'listing groups', refresh, { signal })
       return unreached.size === 0

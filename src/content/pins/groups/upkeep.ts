@@ -351,7 +351,7 @@ export class Upkeep {
     const isAwaited = (peer: PeerId): boolean => presence.awayMs(peer) > 0 && presence.awayMs(peer) < times.folderAwayMs
     if (others.some(({ peer, keeps = 'all' }) => keeps !== 'all' && isAwaited(peer))) return false
     if (!isSettled(await this.#set.states({ signal }))) return false
-    await this.#set.refresh({ signal })
+    if (!(await this.#set.refresh({ signal }))) return false
     for (const { cid, label, group } of this.#set.records.values()) {
       if (group.kind !== 'index' || this.#isOverdue(label)) continue
       const basis = await this.#set

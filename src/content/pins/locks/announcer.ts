@@ -86,7 +86,7 @@ export class LockAnnouncer {
     const groups = [...this.#set.records]
     // Give up unless `state` includes the state that each group is based on. Otherwise a notice could be released whose
     // lock is in a state that has not arrived here.
-    await this.#set.refresh(options)
+    if (!(await this.#set.refresh(options))) return
     for (const { cid } of [...this.#set.records.values()]) {
       const basis = await this.#set
         .basisOf(CID.parse(cid), options)

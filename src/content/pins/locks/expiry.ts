@@ -2,6 +2,7 @@
 // locks and holds that an admin has released. It runs as part of the custody sweeper.
 
 import { loggedUnlessAborted } from '../../../base/failures.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import { wholeMs } from '../custody/formats.ts'
 import { custodyTimes } from '../custody/limits.ts'
 import { valuesOf } from '../custody/rules.ts'
@@ -97,7 +98,7 @@ export class LockExpiry implements Disposable {
     const found: LockRelease[] = []
     this.#releases.set(key, found)
     const record = await records.get(lockReleasePrefix + key, { signal }).catch(() => void signal.throwIfAborted())
-    if (record) found.push(...valuesOf(record, lockReleases, rights))
+    if (record) found.push(...valuesOf(acceptPartial(record), lockReleases, rights))
     return found
   }
 }

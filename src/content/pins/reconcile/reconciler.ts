@@ -7,6 +7,7 @@ import type { Abortable } from '../../../base/abort.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { chunksOf } from '../../../base/parallel.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { Inconclusive } from '../../../core/inconclusive.ts'
 import type { Reason } from '../../../core/roots.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
@@ -218,7 +219,7 @@ export class Reconciler extends WakeableWorker {
     const isAccounted = reported !== undefined && isAccountedFor(copies, reported)
     if (isAccounted && !this.orphans.unconfirmed.has(key)) return
     const record = await records.get(key, { ownersOnly: true, signal })
-    if (!isConclusive(record)) return isAccounted ? undefined : this.#retry(check)
+    if (record instanceof Inconclusive || !isConclusive(record)) return isAccounted ? undefined : this.#retry(check)
     if (copies.own && (await this.#withdrawUnwritten(key, pinOf(record)))) return
     if (record.siblings.length === 0) return await this.#checkWithoutRecord(check, copies, record, { signal })
 

@@ -3,6 +3,7 @@
 
 import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
+import { Inconclusive } from '../../../core/inconclusive.ts'
 import type { Reason } from '../../../core/roots.ts'
 import type { Context } from '../context.ts'
 import type { Coordinator } from '../coordinator/coordinator.ts'
@@ -43,6 +44,7 @@ export async function reasonToDrop(
 ): Promise<Reason | undefined> {
   const report = (await askCoordinators(deps, [key], options)).get(key)
   const record = await deps.records.get(key, { ...options, ownersOnly: true })
+  if (record instanceof Inconclusive) return undefined
   const pin = pinOf(record)
   if (!pin || record.stale || hasUnreadable(record)) return undefined
   return isTrash(pin) ? { kind: 'ended' } : await reasonToRelease(deps, pin, report, options)

@@ -1,10 +1,12 @@
 // The entry point for strict operations: selects the protocol, copies chosen values to the replicas, and handles the
 // lack of a majority. A write is normally acknowledged when a quorum of replicas has it, so plain (non-strict) reads
 // and recovery both find it. A write with `mayReturnChosen` can return earlier; see salvage.ts.
+
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { eachOf } from '../../../base/parallel.ts'
+import { acceptPartial, type Concluded, mapRead, pagesBelow, requireConclusive } from '../../../core/inconclusive.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted } from '../../../core/units.ts'
@@ -52,7 +54,7 @@ export class StrictOperations {
       const { value, isPublished, need } = chosen
       if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })
       if (level === 'all' || (typeof level === 'number' && level > need))
-        return { ...(await coordinator.read(key, asked)), set: value }
+        return { ...(await coordinator.read(key, asked)), set: value, doubt: undefined }
       return outcomeOf(chosen, value)
     } catch (error) {
       if (!isUnavailable(error) || layouts.hasMetNobody) throw error
@@ -94,11 +96,12 @@ export class StrictOperations {
    * majority, the entry is marked `stale`. If `prefix` itself has a strict policy, a missing majority throws
    * QUORUM_UNAVAILABLE instead.
    */
-  async list(prefix: string, options: ListOptions): Promise<Listed> {
+  async list(prefix: string, options: ListOptions): Promise<Concluded<Listed>> {
     const { layouts } = this.#deps
-    const { r, signal } = options
-    const page = await listRecords(this.#deps, prefix, options)
-    const isRequired = r !== 'one' && layouts.policyOf(prefix) !== undefined
+    const { r, partial, signal } = options
+    const read = await listRecords(this.#deps, prefix, options)
+    const page = acceptPartial(read)
+    const isRequired = r !== 'one' && !partial && layouts.policyOf(prefix) !== undefined
     const asked: Asked = { level: undefined, isStrict: true, signal }
     if (isRequired) this.#requireComplete(page.unreached)
     const entries = [...page.entries]
@@ -113,7 +116,7 @@ export class StrictOperations {
         isStale = true
       }
     })
-    return { ...page, entries: entries.filter(({ winner }) => winner) }
+    return mapRead(read, () => ({ ...page, entries: entries.filter(({ winner }) => winner) }))
   }
 
   /** Returns the members that have not received the policy yet. */
@@ -125,8 +128,8 @@ export class StrictOperations {
     // The unreached members may still accept plain writes. A key that was read strictly under the policy ignores those
     // writes, so read every existing key now.
     try {
-      for (let after = isStrict && unreached.length > 0 ? '' : undefined; after !== undefined; )
-        after = (await this.list(prefix, { after, signal })).next
+      if (isStrict && unreached.length > 0)
+        for await (const page of pagesBelow(this, prefix, { signal })) requireConclusive(page)
     } catch (error) {
       if (!isUnavailable(error)) throw error
       throw unavailable(

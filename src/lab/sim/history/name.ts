@@ -1,5 +1,6 @@
 // A name (a replicated record) whose value only grows: each user reads its words, and writes them back with one more.
 // Every value thus contains the values that it replaces, so a word that is missing at the end was lost by a merge.
+import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, programOf } from '../peer/program.ts'
 import type { Stage } from '../peer/stage.ts'
@@ -25,7 +26,7 @@ export class GrowingName {
     const word = `w${++this.#count}`
     const rollbacks = this.#rollbacks
     const isDone = await this.#stage.users.run(peer, `adds ${word} to a name`, async ({ components: { records } }) => {
-      const found = await records.get(key)
+      const found = acceptPartial(await records.get(key))
       await records.put(key, Buffer.from([...wordsIn(found), word].join(' ')), { context: found.context })
     })
     const isStored = (): boolean => this.#stage.cluster.running().some((one) => this.storedAt(one).includes(word))
@@ -42,7 +43,7 @@ export class GrowingName {
   }
 
   async check(peer: Peer, judged: Judged): Promise<void> {
-    const words = wordsIn(await programOf(peer).components.records.get(key, { r: 'all' }))
+    const words = wordsIn(requireConclusive(await programOf(peer).components.records.get(key, { r: 'all' })))
     for (const word of this.owed)
       judged.check('no write of a name is lost', words.includes(word), `${word} is missing from the name's value`)
   }

@@ -1,6 +1,7 @@
 // The final check of a run with locks. A compromised admin machine destroys as much as it can, even by forging records.
 // Each other machine must then be able to read all locked content on its own until the locks expire, however wrong its
 // clock is, and must release the content afterwards.
+
 import type { CID } from 'multiformats/cid'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
@@ -16,6 +17,7 @@ import {
   withoutRequests,
 } from '../../../content/pins/pin.ts'
 import { keyOfBlock } from '../../../core/block.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import { times } from '../../../core/times.ts'
 import type { LockedFolder } from '../../../folders/locks/locked-folder.ts'
 import { lockedFolders, lockedHere } from '../../../peer/operations/folders/locked.ts'
@@ -77,7 +79,7 @@ async function attack({ stage, options }: LocksWorkload, thief: Peer, pause: () 
   const { copies, capacity } = peer.settings
   components.changePins({ copies, capacity, graceMs: 0, concurrency: 1, lockMaxMs: 0 })
   const forge = async (change: (pin: GroupPin) => Pin): Promise<void> => {
-    for (const record of (await records.list(groupPrefix)).entries) {
+    for (const record of acceptPartial(await records.list(groupPrefix)).entries) {
       const pin = pinOf(record)
       if (!isGroup(pin)) continue
       const over = (pin.group.locks ?? []).map((one) => ({ ...one, isOver: true }))

@@ -1,5 +1,6 @@
 // Deliberate bugs, injected one at a time to verify that the checks detect them. Each replaces a dependency of the pins
 // component, or modifies a peer's components or open folders. Production code does neither.
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { Member } from '../../../core/member.ts'
 import type { FetchSession } from '../../../core/ports.ts'
 import { type RootEdit, RootsView } from '../../../core/roots.ts'
@@ -115,7 +116,7 @@ const ofCommits = {
   'overwrites-the-register': (real) => {
     const put: Components['records']['put'] = async (key, value, options) => {
       if (!key.startsWith(registerPrefix)) return await real.records.put(key, value, options)
-      const { context: ifVersion } = await real.records.get(key, { strict: true })
+      const { context: ifVersion } = acceptPartial(await real.records.get(key, { strict: true }))
       return await real.records.put(key, value, { ...options, ifVersion })
     }
     return { ...real, records: overriding(real.records, { put }) }

@@ -1,10 +1,12 @@
 // A simulated peer with the real membership and records, wired as in production over simulated ports. This adapter
 // translates client requests into calls of the records, and exposes the state that the checkers inspect.
+
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { Scope } from '../../../base/scope.ts'
 import { runWorkers } from '../../../base/worker.ts'
 import { ringOf } from '../../../content/placement/ring.ts'
+import { requireConclusive } from '../../../core/inconclusive.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type ClusterComponents, openCluster, openMembership } from '../../../peer/node/cluster.ts'
@@ -122,7 +124,9 @@ class RecordsProgram implements Program {
   }
 
   async get(key: string, { strict, quorum }: { strict: boolean; quorum?: boolean }): Promise<Shown> {
-    const found = await this.#components.records.get(key, strict || quorum ? { strict, r: 'quorum' } : {})
+    const found = requireConclusive(
+      await this.#components.records.get(key, strict || quorum ? { strict, r: 'quorum' } : {}),
+    )
     if (strict && found.stale) throw new StaleRead()
     return { values: valuesOf(found.siblings), context: found.context }
   }
@@ -141,7 +145,7 @@ class RecordsProgram implements Program {
   }
 
   async list(): Promise<string[]> {
-    return (await this.#components.records.list('')).entries.map(({ key }) => key)
+    return requireConclusive(await this.#components.records.list('')).entries.map(({ key }) => key)
   }
 
   watch(listen: (key: string, values: string[]) => void): () => void {

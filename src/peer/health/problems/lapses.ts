@@ -1,8 +1,10 @@
 // Finds lapses: an only off-site copy that has ended without an admin's request, access keys that have stopped working,
 // and missing or outdated recovery kits. The current state of a cluster does not show that it once had a second zone,
 // so each machine stores which machines kept the off-site copies (the keepers).
+
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { count, list, message, peerId, row } from '../../../core/shapes.ts'
@@ -113,7 +115,8 @@ async function isDismissed(
   options: Abortable,
 ): Promise<boolean> {
   const found = await components.records.get(dismissalKey(peer), options).catch(() => options.signal?.throwIfAborted())
-  const byAdmins = found?.siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs)) ?? []
+  const byAdmins =
+    acceptPartial(found)?.siblings.filter(({ author, atMs }) => components.ledger.wasAdmin(author, atMs)) ?? []
   return byAdmins.some(({ value }) => value && decoded(incarnations, value).some((one) => one > incarnation))
 }
 

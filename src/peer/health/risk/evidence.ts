@@ -1,11 +1,13 @@
 // Collects evidence for the risk report from the other members: which of them store each record, and what the
 // coordinators know about the copies. decide.ts evaluates it.
+
 import type { Abortable } from '../../../base/abort.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
 import type { Records } from '../../../content/records/records.ts'
 import type { Found, RecordCopy } from '../../../content/records/types.ts'
+import { acceptPartial, pagesBelow } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from './exposure.ts'
 
@@ -24,13 +26,10 @@ export interface ListedRecord extends Found {
 
 /** Lists the records under `prefix` from all members, and adds members that do not answer to `check.silent`. */
 export async function* recordsBelow(records: Records, prefix: string, check: Check): AsyncGenerator<ListedRecord> {
-  for (let after: string | undefined = ''; after !== undefined; ) {
-    const options = { after, r: 'one', withCopies: true, signal: check.signal } as const
-    const page: Awaited<ReturnType<Records['list']>> = await records.list(prefix, options)
-    check.signal.throwIfAborted()
+  for await (const read of pagesBelow(records, prefix, { r: 'one', withCopies: true, signal: check.signal })) {
+    const page = acceptPartial(read)
     for (const peer of page.unreached) check.silent.add(peer)
     for (const found of page.entries) yield { ...found, copies: page.copies?.get(found.key) ?? [] }
-    after = page.next
   }
 }
 

@@ -7,6 +7,7 @@ import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { groupPrefix, isOfPin, keysOfSet, type Pin, pinKey, pinPrefix, setOfKey } from '../../../content/pins/pin.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
@@ -292,7 +293,8 @@ async function foldersOf(
   const here = (folders?.all() ?? []).map((open) => ({ name: open.options.name, ids: open.ids, open }))
   if (!folders || ledger.roleOf(self) === 'storage') return here
   const openIds = new Set(here.flatMap(({ ids }) => ids))
-  const known = await Array.fromAsync(folders.known({ signal }))
+  // The listings of pins and groups report the silent members.
+  const known = acceptPartial(await folders.known({ signal }))
   return [...here, ...known.filter(({ ids }) => !ids.some((id) => openIds.has(id)))]
 }
 

@@ -1,9 +1,11 @@
 // Refuses to change a machine's role, let it leave or forget it, where that would remove the last admin, a private
 // folder's only reader, or the only copy of some content or records.
+
 import * as commands from '../../../advice/commands.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { groupPrefix, type Pin, pinOf, pinPrefix } from '../../../content/pins/pin.ts'
 import { CoreError } from '../../../core/block.ts'
+import { acceptPartial, Inconclusive, pagesBelow } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Role } from '../../../core/rights.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
@@ -96,9 +98,9 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
   // Only copies on machines that are online can replace the copy on `peer`.
   const readers = new Set(others.flatMap((one) => (one.liveness === 'alive' ? [one.peer] : [])))
   for (const prefix of [pinPrefix, groupPrefix])
-    for (let after: string | undefined = prefix; after !== undefined; ) {
-      const page: Awaited<ReturnType<Cluster['records']['list']>> = await records.list(prefix, { ...options, after })
-      if (page.unreached.length > owners)
+    for await (const read of pagesBelow(records, prefix, options)) {
+      const page = acceptPartial(read)
+      if (read instanceof Inconclusive || page.unreached.length > owners)
         throw refused(`cannot check what only ${peer} holds without an answer from ${page.unreached.join(', ')}`)
       for (const entry of page.entries) {
         const pin = pinOf(entry)
@@ -109,7 +111,6 @@ async function requireOtherHolders(cluster: Cluster, peer: PeerId, copies: numbe
           `${peer} is the only holder of ${describe(pin)}: no other online machine has a proven copy; ${advice}`,
         )
       }
-      after = page.next
     }
 }
 

@@ -10,6 +10,7 @@ import { discardingWriter } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { WriteOptions } from '../../../content/files/write/write.ts'
 import { isName } from '../../../content/records/names.ts'
+import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import { folderName } from '../../../core/input/names.ts'
 import type { BlockReader } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
@@ -215,7 +216,7 @@ function folderMethods(deps: Deps): PeerFolders {
     fullStatusOf(deps, folder, { signal, measures })
   return {
     ...openings(deps),
-    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), signal)),
+    list: (options = {}) => operations.stream(options, (signal) => listFolders(needFolders(), { ...options, signal })),
     hidden: folderHidden(deps),
     status: (name, { disk = false, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
@@ -302,10 +303,14 @@ function retentionOf({ retention, others }: OpenFolder): Pick<FolderInfo, 'keepM
 
 const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isPrivateId)
 
-async function* listFolders(folders: AllFolders, signal: AbortSignal): AsyncGenerator<ListedFolder> {
+async function* listFolders(
+  folders: AllFolders,
+  { partial, signal }: Abortable & { partial?: boolean | undefined },
+): AsyncGenerator<ListedFolder> {
   const open = new Set(folders.all())
   const all: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
-  for await (const { name, ids } of folders.known({ signal })) {
+  const known = await folders.known({ signal })
+  for (const { name, ids } of acceptPartial(known)) {
     const id = privateIdIn(ids)
     const folder = id === undefined ? folders.plain.get(name) : folders.get(id)
     if (folder) open.delete(folder)
@@ -324,6 +329,7 @@ async function* listFolders(folders: AllFolders, signal: AbortSignal): AsyncGene
       ...(folders.private.all().some((one) => one.id === id && one.access !== 'write') && { readOnly: true }),
     }
   }
+  if (!partial) requireConclusive(known)
 }
 
 async function fullStatusOf(

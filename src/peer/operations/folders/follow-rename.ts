@@ -3,6 +3,7 @@
 
 import type { Records } from '../../../content/records/records.ts'
 import type { Store } from '../../../content/store/open.ts'
+import { pagesBelow, requireConclusive } from '../../../core/inconclusive.ts'
 import { normalizeRef } from '../../../core/input/pasted-ref.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { TransactionalTable } from '../../../core/ports.ts'
@@ -27,16 +28,13 @@ async function followRename(
     const ref = normalizeRef(link.ref).normalize('NFC')
     if (link.follows && `${ref}/`.startsWith(`${from}/`)) await kept.put({ ...link, ref: to + ref.slice(from.length) })
   }
-  let after: string | undefined
-  do {
-    const page = await records.list(keyPrefix, after === undefined ? {} : { after })
-    for (const { key, siblings, context } of page.entries) {
+  for await (const page of pagesBelow(records, keyPrefix, {})) {
+    for (const { key, siblings, context } of requireConclusive(page).entries) {
       const [only, second] = siblings
       const [stored] = only?.value && only.author === self && !second ? decoded(storedKeys, only.value) : []
       if (!stored?.folders?.includes(from)) continue
       const folders = stored.folders.map((folder) => (folder === from ? to : folder))
       await records.put(key, storedKeys.encode({ ...stored, folders }), { context })
     }
-    after = page.next
-  } while (after !== undefined)
+  }
 }

@@ -1,9 +1,11 @@
 // The private folders that this machine cannot read. A new folder could duplicate one of them, so sharing checks for
 // them first. The messages about them are in hidden-text.ts.
+
 import * as commands from '../../../advice/commands.ts'
 import type { HiddenFolder } from '../../../api/folder-access.ts'
 import type { PeerFolders } from '../../../api/operations.ts'
 import type { Abortable } from '../../../base/abort.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import { folderPrefix } from '../../../folders/registry/definitions.ts'
 import { levelIn, readersIn } from '../../../network/rights/state.ts'
 import { NodeError } from '../../home/errors.ts'
@@ -40,7 +42,9 @@ async function hiddenFolders(
     const [creator] = readers.keys()
     if (granted && creator === members.self) continue
     const { records } = await components.openVault()
-    const found = await records.get(folderPrefix + id, options).catch(() => void options.signal?.throwIfAborted())
+    const found = await records
+      .get(folderPrefix + id, options)
+      .then(acceptPartial, () => void options.signal?.throwIfAborted())
     const isRemoved = found && found.siblings.length > 0 && !found.winner
     if (isRemoved || (granted && found?.winner && keys.nameOf(id))) continue
     const writers = readersIn(ledger.state, id)

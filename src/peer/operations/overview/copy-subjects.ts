@@ -1,8 +1,10 @@
 // Finds the names for the IDs in the log of copies, among the folders and pins that this machine may read.
+
 import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../../api/pins.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import { pinSetPrefix } from '../../../content/pins/pin.ts'
+import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { AllFolders } from '../../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../../network/rights/statement.ts'
 import type { Subject } from './copy-events.ts'
@@ -31,7 +33,9 @@ export async function namedSubjects(
   { signal }: Abortable,
 ): Promise<(id: string) => Subject> {
   // Ignore listings that fail, so that the log can be shown while other machines are offline.
-  const lists = folders ? [folders.ended.list({ signal }), Array.fromAsync(folders.known({ signal }))] : []
+  const lists = folders
+    ? [folders.ended.list({ signal }).then(acceptPartial), folders.known({ signal }).then(acceptPartial)]
+    : []
   const listed = (await Promise.allSettled(lists)).flatMap((one) => (one.status === 'fulfilled' ? [...one.value] : []))
   const open = folders?.all().map(({ ids, options }) => ({ ids, name: options.name })) ?? []
   const names = new Map([...listed, ...open].flatMap(({ ids, name }) => ids.map((id) => [id, name] as const)))

@@ -81,6 +81,7 @@ export function failureOf(error: unknown): WaitReason {
     DISK_FULL: 'full',
     STORE_FULL: 'full',
     PINS_UNREACHED: 'away',
+    QUORUM_UNAVAILABLE: 'away',
     FOLDER_PAUSED: 'arriving',
   }
   return { kind: kinds[codeOf(error) ?? ''] ?? 'failed', why: sentenceOf(error) }

@@ -1,0 +1,93 @@
+// Decides whether the members that did not answer a read could have a record that all the others lack.
+import * as quorumAdvice from '../../advice/quorum.ts'
+import type { Log } from '../../base/log.ts'
+import { partitionCount } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { RecordsError } from './errors.ts'
+import { majorityOf } from './quorum.ts'
+import type { Rings } from './rings.ts'
+import { isAsleep, type MachineLabels } from './strict/voting.ts'
+
+export interface Attendance {
+  /** The members that store records and did not answer. */
+  silent: readonly PeerId[]
+  /** The members that answered, except those that are still receiving their first records. */
+  established: readonly PeerId[]
+}
+
+interface Circumstances {
+  copies: number
+  silent: ReadonlySet<PeerId>
+  /** The silent members that are often off and have no vote. Writes do not rely on them. */
+  asleep: ReadonlySet<PeerId>
+  /** True if a member that owns every record has answered. */
+  hasFullReplica: boolean
+}
+
+/**
+ * True if a record of these owners may be on silent members only. A write goes to `copies` members, with stand-ins for
+ * absent owners, so fewer silent members cannot hide it. Neither can a minority of its owners. Pure.
+ */
+export function mayHide(owners: readonly PeerId[], { copies, silent, asleep, hasFullReplica }: Circumstances): boolean {
+  const answered = owners.filter((peer) => !silent.has(peer)).length
+  if (answered === 0) return owners.length > 0
+  if (hasFullReplica || silent.size - asleep.size < copies) return false
+
+  const expected = owners.filter((peer) => !asleep.has(peer)).length
+  return answered < majorityOf(expected)
+}
+
+interface SilenceDeps {
+  membership: Membership
+  rings: Rings
+  labels: MachineLabels
+  log: Log
+}
+
+export class SilenceJudge {
+  readonly #deps: SilenceDeps
+  /** The last verdict on all partitions. It takes milliseconds, and holds for as long as the same members are away. */
+  #last = { situation: '', isHiding: false }
+
+  constructor(deps: SilenceDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * The error for a read of one partition, or of all, if it is inconclusive. `unknown` says what cannot be known. A
+   * member that owns every record relies on its replica, so that a small cluster works offline.
+   */
+  doubt(attendance: Attendance, { unknown, partition }: { unknown: string; partition?: number }): Error | undefined {
+    const { membership, rings, labels, log } = this.#deps
+    const { silent, established } = attendance
+    if (silent.length === 0) return undefined
+    if (rings.ownsAll(membership.self) && !silent.includes(membership.self)) return undefined
+    if (established.length > 0 && !this.#isHiding(attendance, partition)) return undefined
+
+    const cause = `${labels.list(silent)} did not answer`
+    log.debug(`a read of records is inconclusive: ${cause}`)
+    return new RecordsError('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
+      retryable: true,
+    })
+  }
+
+  #isHiding({ silent, established }: Attendance, partition: number | undefined): boolean {
+    const { membership, rings } = this.#deps
+    const { copies } = rings
+    const asleep = silent.filter((peer) => isAsleep(membership, peer))
+    const hasFullReplica = established.some((peer) => rings.ownsAll(peer))
+    const circumstances = { copies, silent: new Set(silent), asleep: new Set(asleep), hasFullReplica }
+    const hides = (at: number): boolean => rings.groups(at).some((owners) => mayHide(owners, circumstances))
+    if (partition !== undefined) return hides(partition)
+
+    // The usual case needs no look at each partition: all of them have more owners than there are silent members.
+    if (rings.earlier.length === 0 && silent.length < Math.min(copies, rings.owners(0).length)) return false
+
+    const epochs = [rings.view, ...rings.earlier].map(({ epoch }) => epoch)
+    const situation = JSON.stringify([epochs, copies, silent, asleep, hasFullReplica])
+    if (situation !== this.#last.situation)
+      this.#last = { situation, isHiding: Array(partitionCount).keys().some(hides) }
+    return this.#last.isHiding
+  }
+}
