@@ -14,6 +14,10 @@ export function readmitSelf(role: string | undefined): string {
   return `run '${inviteFor(role)}' on a machine that is still in the cluster, and '${commands.join('INVITE')}' here`
 }
 
+export function readmitIfUnlisted(role: string | undefined): string {
+  return `check the load and the log of that machine; if '${commands.members()}' there no longer lists this one, or reports a problem with it, ${readmitSelf(role)}`
+}
+
 export const rejoin = `to rejoin as a new member, run '${commands.join('INVITE')}' with a new invite`
 
 export const renewHub = `give the hub a new invite from '${commands.inviteHub()}'`

@@ -52,8 +52,8 @@ export class Handshakes extends WakeableWorker {
   /** The backoff state of peers whose last handshake failed. */
   readonly #tries = new Map<PeerId, { failures: number; dueMs: number }>()
   readonly #otherSecret = new Set<PeerId>()
-  /** Peers that hung up on a dial. Only a second hang-up indicates a different secret: the first may be a shutdown. */
-  readonly #hungUp = new Set<PeerId>()
+  /** How many dials in a row each peer has hung up on. */
+  readonly #hangUps = new Map<PeerId, number>()
 
   constructor(deps: HandshakeDeps) {
     super()
@@ -84,9 +84,14 @@ export class Handshakes extends WakeableWorker {
     return this.#otherSecret.has(peer)
   }
 
+  /** True after repeated hang-ups. A single one may be a shutdown. */
+  keepsHangingUp(peer: PeerId): boolean {
+    return (this.#hangUps.get(peer) ?? 0) > 1
+  }
+
   connected(peer: PeerId): void {
     this.#otherSecret.delete(peer)
-    this.#hungUp.delete(peer)
+    this.#hangUps.delete(peer)
     this.#tries.delete(peer)
     this.wake()
   }
@@ -213,9 +218,10 @@ export class Handshakes extends WakeableWorker {
     try {
       await network.connect({ peer, addresses: memberList.claimOf(peer)?.addresses ?? [] }, options)
     } catch (error) {
-      const refuses = codeOf(error) === 'OTHER_NETWORK' || (codeOf(error) === 'HUNG_UP' && this.#hungUp.has(peer))
-      if (codeOf(error) === 'HUNG_UP') this.#hungUp.add(peer)
-      if (refuses && !this.#otherSecret.has(peer)) {
+      if (codeOf(error) === 'HUNG_UP') this.#hangUps.set(peer, (this.#hangUps.get(peer) ?? 0) + 1)
+      else if (!options.signal?.aborted) this.#hangUps.delete(peer)
+
+      if (codeOf(error) === 'OTHER_NETWORK' && !this.#otherSecret.has(peer)) {
         this.#otherSecret.add(peer)
         onOtherSecret(peer)
       }

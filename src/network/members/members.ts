@@ -23,7 +23,7 @@ import { memberLimits, memberTimes } from './limits.ts'
 import { claimedAddresses, MemberList, type MemberListDeps, type OnNews } from './member-list.ts'
 import { protocol, type Request, requests, rumours, topic } from './messages.ts'
 import { Probing } from './probing.ts'
-import { forgotten, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
+import { forgotten, hangsUp, otherSecret, sentenceOfTrouble, usedTwice } from './problems.ts'
 import { claimsToAttach, Reconciling } from './reconciling.ts'
 import { membershipText } from './status-text.ts'
 
@@ -209,9 +209,7 @@ export class Members implements Membership, AsyncDisposable {
 
   /** A problem with this peer's own membership that the user must fix. */
   get trouble(): Trouble | undefined {
-    const refusing = this.#memberList.claims().find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
-    const isOut = refusing !== undefined && !this.isForgotten(this.self) && this.#handshakes.provenPeers().length === 0
-    return this.#duplicateTrouble() ?? (isOut ? this.#otherSecret(refusing.peer, false) : undefined)
+    return this.#duplicateTrouble() ?? this.#connectionTrouble()
   }
 
   /** Call this each time another machine answers with this peer's identity. `place` is its location. */
@@ -382,6 +380,17 @@ export class Members implements Membership, AsyncDisposable {
     return duplicate === undefined ? undefined : usedTwice(duplicate)
   }
 
+  #connectionTrouble(): Trouble | undefined {
+    if (this.isForgotten(this.self) || this.#handshakes.provenPeers().length > 0) return undefined
+
+    const claims = this.#memberList.claims()
+    const refusing = claims.find(({ peer }) => this.#handshakes.hasOtherSecret(peer))
+    if (refusing) return this.#otherSecret(refusing.peer, false)
+
+    const closing = claims.find(({ peer }) => this.#handshakes.keepsHangingUp(peer))
+    return closing && hangsUp(closing.peer, this.#roleToRestore(this.self))
+  }
+
   #troubleOf(peer: PeerId): Trouble | undefined {
     if (peer === this.self) return this.#duplicateTrouble()
     if (!this.#handshakes.hasOtherSecret(peer)) return undefined
@@ -389,9 +398,13 @@ export class Members implements Membership, AsyncDisposable {
   }
 
   #otherSecret(peer: PeerId, isMet: boolean): Trouble {
+    return otherSecret(peer, { isMet, role: this.#roleToRestore(isMet ? peer : this.self) })
+  }
+
+  #roleToRestore(peer: PeerId): string | undefined {
     const { admissions } = this.#deps
     // A forgotten machine has no role any more. The advice then shows the placeholder ROLE instead of suggesting a
     // role, since the machine may have been a friend's storage machine.
-    return otherSecret(peer, { isMet, role: admissions && (admissions.roleOf(isMet ? peer : this.self) ?? 'ROLE') })
+    return admissions && (admissions.roleOf(peer) ?? 'ROLE')
   }
 }

@@ -5,17 +5,28 @@ import type { PeerId } from '../../core/peer.ts'
 
 /**
  * The problem that `peer` has a different cluster secret. `isMet` means that this machine is connected to other
- * members, so it is `peer` that has the outdated secret.
+ * members, so it is `peer` that must rejoin.
  */
 export function otherSecret(peer: PeerId, { isMet, role }: { isMet: boolean; role: string | undefined }): Trouble {
   if (isMet)
     return {
-      what: `${peer} cannot connect because its cluster secret is too old: the secret was replaced while that machine was offline`,
+      what: `${peer} cannot connect because its cluster secret differs from this machine's, or a machine of another cluster has its address`,
       mend: inviteAdvice.readmitOther(role),
     }
   return {
     what: 'this machine cannot connect to its cluster: the cluster secret was replaced while this machine was offline, or this machine was excluded, or a machine of another cluster has the address of a member',
     mend: inviteAdvice.readmitSelf(role),
+  }
+}
+
+/**
+ * The problem that this machine reaches no member, and `peer` keeps hanging up. Members treat an excluded machine that
+ * way, but an overloaded member or a faulty link looks the same.
+ */
+export function hangsUp(peer: PeerId, role: string | undefined): Trouble {
+  return {
+    what: `this machine cannot connect to its cluster: ${peer} closes each connection without giving a reason`,
+    mend: inviteAdvice.readmitIfUnlisted(role),
   }
 }
 

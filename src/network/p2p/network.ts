@@ -359,6 +359,8 @@ export class Libp2pNetwork implements Network {
 }
 
 function hungUp(peer: string): NetError {
-  const why = 'its cluster secret may have been replaced, in which case you need a new invite'
-  return new NetError('HUNG_UP', `${peer} hung up right after the handshake: ${why}`, { retryable: true })
+  const advice = 'if that continues, check its load and its log, or try a new invite'
+  return new NetError('HUNG_UP', `${peer} hung up right after the handshake, without giving a reason; ${advice}`, {
+    retryable: true,
+  })
 }

@@ -23,8 +23,11 @@ export async function connectToAny(
       (error: AggregateError): unknown[] => error.errors,
     )
     if (!errors) return
-    if (errors.some((error) => ['HUNG_UP', 'OTHER_NETWORK'].includes(codeOf(error) ?? '')))
-      throw new NodeError('JOIN_UNREACHED', outdated, { retryable: false })
+
+    const codes = errors.map(codeOf)
+    if (codes.includes('OTHER_NETWORK')) throw new NodeError('JOIN_UNREACHED', outdated, { retryable: false })
+    if (codes.includes('HUNG_UP')) throw new NodeError('JOIN_UNREACHED', hungUp, { retryable: false })
+
     const status = host.status().rendezvous
     const mayPass = status.state === 'starting' || (status.state === 'ready' && status.uncrossable.length === 0)
     if (punched.length === 0 || !mayPass || clock.monotonicMs() >= untilMs) {
@@ -37,6 +40,8 @@ export async function connectToAny(
 }
 
 const outdated = `the machines in this invite refused the connection, probably because the secret of their cluster was replaced; get a new invite with '${commands.invite()}' on one of them`
+
+const hungUp = `a machine in this invite closed the connection without giving a reason; try again, or, if the secret of its cluster was replaced, get a new invite with '${commands.invite()}' there`
 
 const unreached =
   'joined, but none of the addresses in the invite answers now; is the other peer running, and can this machine reach it?'

@@ -467,3 +467,25 @@ test('a member with a different secret is reported with a remedy until it reconn
   await cluster.clock.until(b.meet(a))
   assert.equal(troubleAt(a), '')
 })
+
+test('hang-ups are not blamed on the secret, and are reported only while they cut this machine off', async () => {
+  await using cluster = new TwinCluster(24)
+  const [a, b, c] = (await cluster.start(3)) as [Machine, Machine, Machine]
+  await cluster.clock.until(b.stop())
+  const connect = a.network.connect
+  let hangUps = 0
+  a.network.connect = async () => {
+    hangUps++
+    throw Object.assign(new Error('it hung up'), { code: 'HUNG_UP' })
+  }
+
+  await cluster.until('it has hung up often', () => hangUps > 4)
+  assert.deepEqual([a.members.trouble, a.members.member(b.peer)?.trouble], [undefined, undefined])
+
+  await cluster.clock.until(c.stop())
+  await cluster.until('a is cut off', () => a.members.trouble !== undefined)
+  assert.doesNotMatch(JSON.stringify(a.members.trouble), /secret/)
+
+  a.network.connect = connect
+  await cluster.until('the others are merely offline', () => a.members.trouble === undefined)
+})

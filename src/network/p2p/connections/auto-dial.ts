@@ -23,7 +23,7 @@ interface Target {
   isBootstrap: boolean
   failures: number
   dueMs: number
-  /** The last dial was refused because this peer belongs to a different network. */
+  /** The last dial reached the peer, which is in a different network or hung up. */
   isRefused?: boolean
   wasTried?: boolean
 }
@@ -120,7 +120,7 @@ export class AutoDialer extends WakeableWorker {
     return [...this.#targets.values()].flatMap(({ isBootstrap, peer }) => (isBootstrap && peer ? [peer] : []))
   }
 
-  /** Bootstrap addresses whose peers have another secret. */
+  /** Bootstrap addresses whose peers answer, but accept no connection. */
   refusing(): string[] {
     return [...this.#targets.values()].flatMap(({ dial, isRefused }) =>
       typeof dial === 'string' && isRefused ? dial : [],

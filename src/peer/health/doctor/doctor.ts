@@ -32,7 +32,7 @@ export interface OnlineFacts extends SafetyFacts {
   connections: number
   /** Bootstrap addresses that do not answer. */
   unreached: readonly string[]
-  /** The bootstrap addresses that answer, but have a different cluster secret. */
+  /** The bootstrap addresses that answer, but accept no connection. */
   refusing?: readonly string[]
   workers: readonly WorkerStatus[]
   /** How long DHT announcements are overdue; 0 if there is no peer to announce to. */
@@ -140,12 +140,12 @@ export function reachCheck({ reach }: Pick<OnlineFacts, 'reach'>): CheckResult {
     : passedCheck('reachability', reach.why)
 }
 
-/** Reports that a peer whose address came from the user or from a hub's invite has a different cluster secret. */
+/** Reports that a peer whose address came from the user or from a hub's invite accepts no connection. */
 export function outdatedSecret([address]: readonly string[]): Trouble | undefined {
   if (address === undefined) return undefined
   return {
-    what: `${address} answers and has another secret: probably the cluster secret was replaced, and one of the two machines missed the change`,
-    mend: `run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with --role for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
+    what: `${address} answers, but does not accept this machine's connections`,
+    mend: `check its load and its log; if one of the two machines missed a change of the cluster secret, run '${commands.invite()}' on a machine of the cluster ('${commands.inviteHub()}' for a hub, and with --role for a machine that is not an admin), and '${commands.join('INVITE')}' on the machine that has the old secret`,
   }
 }
 
@@ -212,10 +212,12 @@ export function clockCheck({ clocksAheadMs }: Pick<OnlineFacts, 'clocksAheadMs'>
   if (Math.abs(aheadMs) <= healthLimits.clockSkewMs)
     return passedCheck('clock', 'the clock agrees with those of other peers')
   const by = formatTime(Math.abs(aheadMs))
+  // With only one other clock, either may be the wrong one.
+  const where = sorted.length === 1 ? ' of both machines' : ''
   return failedCheck(
     'clock',
     `the clock of this machine is ${by} ${aheadMs > 0 ? 'behind' : 'ahead of'} those of other peers`,
-    'turn on network time (NTP) in the system settings; the expiry of pins and records depends on the clock',
+    `turn on network time (NTP) in the system settings${where}; the expiry of pins and records depends on the clock`,
   )
 }
 
