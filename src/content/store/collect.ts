@@ -20,7 +20,7 @@ import type { Listed } from './catalog.ts'
 import { ownBytesOf } from './entry.ts'
 import type { GcRoots, Root } from './gc-roots.ts'
 import { storeLimits } from './limits.ts'
-import type { LooseBlocks } from './loose-blocks.ts'
+import type { LooseBlocks, LooseSize } from './loose-blocks.ts'
 import { Marking, type MarkingDeps } from './marking.ts'
 import { seededHash } from './marks.ts'
 import type { RecentBlocks } from './recent-blocks.ts'
@@ -40,6 +40,8 @@ export interface CollectDeps extends MarkingDeps {
   pins: GcRoots
   loose?: Pick<LooseBlocks, 'keeps'>
   recent?: Pick<RecentBlocks, 'keeps'>
+  /** Limits the collection to some blocks. Other garbage stays. */
+  mayDelete?: (key: Uint8Array) => boolean
   /** The generation of the oldest lease; undefined if there is none. */
   oldestLease: () => number | undefined
   /** Says which roots are held for the cluster; undefined if that is unknown. */
@@ -105,6 +107,29 @@ export async function collect(deps: CollectDeps, options: CollectOptions): Promi
   const { blocks, bytes, leasedBytes } = sweep
   const leased = { bytes: leasedBytes, threshold, collection }
   return { blocks, bytes, kept: catalog.counts.blocks, incomplete, leased }
+}
+
+/**
+ * Measures the loose blocks that no root reaches. `pinned` yields the roots that other machines keep, and is read only
+ * if the local ones leave blocks over.
+ */
+export async function measureUnpinned(
+  deps: MarkingDeps & { pins: GcRoots; loose: LooseBlocks },
+  pinned: AsyncIterable<CID>,
+  options: Abortable,
+): Promise<LooseSize> {
+  const { catalog, pins, loose } = deps
+  if (loose.isEmpty) return { blocks: 0, bytes: 0 }
+
+  const marking = new Marking(deps, seededHash(catalog.generation), options)
+  const unmarked = (): Promise<LooseSize> => loose.measure((key) => marking.isMarked(key), options)
+  for (const root of pins.all()) await marking.mark(root, false)
+
+  const size = await unmarked()
+  if (size.blocks === 0) return size
+
+  for await (const cid of pinned) await marking.mark({ cid, recursive: true, isNamed: true }, false)
+  return await unmarked()
 }
 
 async function markRoots({ pins, count }: CollectDeps, marking: Marking): Promise<CID[]> {
@@ -190,7 +215,8 @@ class BlockSweep {
     const isMarked = this.#marking.isMarked(key)
     if (!isMarked && entry.since <= this.#marking.protectedUpTo) return 'keep'
     const isLoose = this.#deps.loose?.keeps(key) === true
-    const isKept = isMarked || isLoose || this.#deps.recent?.keeps(key)
+    const isSpared = !isMarked && this.#deps.mayDelete?.(key) === false
+    const isKept = isMarked || isLoose || isSpared || this.#deps.recent?.keeps(key)
     if (!isKept && entry.generation < this.#threshold && !catalog.isHeld(key)) return 'delete'
     const { held } = entry
     const isHeld =

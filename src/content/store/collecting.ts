@@ -15,7 +15,7 @@ import { storeLimits, storeTimes } from './limits.ts'
 import type { Store } from './open.ts'
 
 export interface CollectingDeps {
-  store: Pick<Store, 'gc' | 'stats' | 'garbage' | 'cache'>
+  store: Pick<Store, 'gc' | 'finishDeletions' | 'stats' | 'garbage' | 'cache'>
   /** Measures the space of the store's disk. */
   space: () => Promise<DiskSpace>
   clock: Clock
@@ -54,6 +54,8 @@ export class Collecting extends WakeableWorker {
   #last: LastCollection
   /** When an explicitly requested collection is due, regardless of free space. */
   #wantedMs: number | undefined
+  /** When the blocks that an application has deleted are due to be collected, and how long that last took. */
+  readonly #deletions = { dueMs: Number.POSITIVE_INFINITY, tookMs: 0 }
   #running = false
   #doing = 'about to check how full the store is'
 
@@ -92,6 +94,29 @@ export class Collecting extends WakeableWorker {
     this.wake()
   }
 
+  /** Like `soon`, but only for the blocks that an application has deleted. Unpinned content stays. */
+  finishDeletionsSoon(): void {
+    if (Number.isFinite(this.#deletions.dueMs)) return
+
+    const pauseMs = Math.max(times.collectSoonMs, 4 * this.#deletions.tookMs)
+    this.#deletions.dueMs = this.#deps.clock.monotonicMs() + pauseMs
+    this.wake()
+  }
+
+  async #finishDeletions(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps
+    const startedMs = clock.monotonicMs()
+    this.#deletions.dueMs = Number.POSITIVE_INFINITY
+
+    try {
+      await store.finishDeletions({ signal })
+      this.#deletions.tookMs = clock.monotonicMs() - startedMs
+    } catch (error) {
+      this.#deletions.dueMs = startedMs
+      throw error
+    }
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const space = await this.#deps.space()
     signal.throwIfAborted()
@@ -107,7 +132,11 @@ export class Collecting extends WakeableWorker {
     if (waitMs <= 0) await this.#collect(why ?? otherwise, garbage, signal)
     else this.#doing = this.#describe(why)
     const delayMs = waitMs <= 0 ? storeTimes.collectPollMs : Math.min(waitMs, storeTimes.collectPollMs)
-    return whileActive(delayMs, { unless: Number.isFinite(waitMs) })
+
+    if (this.#deletions.dueMs <= this.#deps.clock.monotonicMs()) await this.#finishDeletions(signal)
+    const deletionsMs = Math.max(0, this.#deletions.dueMs - this.#deps.clock.monotonicMs())
+    const isPending = Number.isFinite(waitMs) || Number.isFinite(deletionsMs)
+    return whileActive(Math.min(delayMs, deletionsMs), { unless: isPending })
   }
 
   async #collect(why: string, garbage: Garbage, signal: AbortSignal): Promise<void> {

@@ -3,12 +3,18 @@
 // because only a collection can tell whether anything else needs the block.
 
 import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
 import type { PreparedRows, Table, TransactionalTable } from '../../core/ports.ts'
 import type { Catalog } from './catalog.ts'
 import { storeLimits } from './limits.ts'
 import { CatalogTable } from './table.ts'
 
 const rowOf = (multihash: Uint8Array): string => Buffer.from(multihash).toString('base64url')
+
+export interface LooseSize {
+  blocks: number
+  bytes: number
+}
 
 export class LooseBlocks {
   readonly #catalog: Catalog
@@ -23,6 +29,10 @@ export class LooseBlocks {
     this.#catalog = catalog
     this.#kept = new CatalogTable(catalog, 'loose-blocks')
     this.#deleted = new CatalogTable(catalog, 'deleted-blocks')
+  }
+
+  get isEmpty(): boolean {
+    return !hasRows(this.#kept)
   }
 
   keeps(multihash: Uint8Array): boolean {
@@ -40,6 +50,10 @@ export class LooseBlocks {
     return this.#deleted.get(row) !== undefined && !this.#isLeased(row, this.#oldestLease())
   }
 
+  isDeleted(multihash: Uint8Array): boolean {
+    return this.#deleted.get(rowOf(multihash)) !== undefined
+  }
+
   /** Returns the rows that protect a block, to be written in the transaction that stores it. */
   prepareKeep(cid: CID): PreparedRows {
     this.#mayKeepAny = true
@@ -53,6 +67,25 @@ export class LooseBlocks {
   /** The CIDs under which the loose blocks were put, as bytes. No transaction stays open while the caller waits. */
   *list(): Generator<Uint8Array> {
     for (const batch of batchesOf(this.#kept)) for (const [, cid] of batch) yield cid
+  }
+
+  /** The number and size of the loose blocks, other than those for which `isExcepted` is true. */
+  async measure(isExcepted: (multihash: Uint8Array) => boolean, { signal }: Abortable): Promise<LooseSize> {
+    const size = { blocks: 0, bytes: 0 }
+    for (const batch of batchesOf(this.#kept)) {
+      for (const [row] of batch) {
+        const multihash = Buffer.from(row, 'base64url')
+        const entry = this.#catalog.listed(multihash)
+        if (!entry || isExcepted(multihash)) continue
+
+        size.blocks++
+        size.bytes += entry.sizeBytes
+      }
+
+      await this.#catalog.pause()
+      signal?.throwIfAborted()
+    }
+    return size
   }
 
   /** Runs a collection. If the user requested it (`isOrdered`), all loose blocks lose their protection first. */

@@ -30,7 +30,14 @@ import { Aliases } from './aliases.ts'
 import { type BlockFiles, cloneName, DiskFiles, type DiskFilesDeps, makeBlocksDirectory } from './block-files.ts'
 import { Cache } from './cache.ts'
 import { Catalog, type Listed } from './catalog.ts'
-import { type Collected, type CollectOptions, collect, jointCount } from './collect.ts'
+import {
+  type CollectDeps,
+  type Collected,
+  type CollectOptions,
+  collect,
+  jointCount,
+  measureUnpinned,
+} from './collect.ts'
 import { DiskChanges } from './disks/changes.ts'
 import { Disks } from './disks/disks.ts'
 import type { DiskHost } from './disks/host.ts'
@@ -43,7 +50,7 @@ import { type Garbage, GarbageEstimate } from './garbage.ts'
 import { GcRoots } from './gc-roots.ts'
 import { StoreLease } from './lease.ts'
 import { storeTimes } from './limits.ts'
-import { LooseBlocks } from './loose-blocks.ts'
+import { LooseBlocks, type LooseSize } from './loose-blocks.ts'
 import { PassingReader } from './passing.ts'
 import { ReadableBlocks } from './readable.ts'
 import { StoreReferences } from './references.ts'
@@ -265,22 +272,47 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
    * time.
    */
   gc(options: CollectOptions = {}): Promise<Collected> {
-    const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
-    const deps = { ...stored, reader: this, linksOf: this.#linksOf, oldestLease: () => this.#oldestLease() }
+    const deps = this.#collectDeps()
     return this.#alone(async () => {
       if (this.disks.areUsed) await this.disks.check()
       await adoptOrphans(deps, options)
       const [count, { recent }] = [jointCount(this.#counters), this.cache]
       if (options.isOrdered) recent.shrinkTo(0)
       const { blocks, bytes, kept, incomplete } = await this.loose.during(options.isOrdered === true, () =>
-        this.#garbage.collect(() =>
-          recent.during(() => collect({ ...deps, count, recent, loose: this.loose }, options)),
-        ),
+        this.#garbage.collect(() => recent.during(() => collect({ ...deps, count, recent }, options))),
       )
       this.cache.isFull = false
       await tidyClones(deps, options)
       return { blocks, bytes, kept, incomplete }
     })
+  }
+
+  /** Collects only the blocks that an application has deleted from the blockstore. */
+  finishDeletions(options: Abortable): Promise<void> {
+    return this.#alone(async () => {
+      if (!this.loose.awaitsCollection()) return
+      if (this.disks.areUsed) await this.disks.check()
+
+      const mayDelete = (key: Uint8Array): boolean => this.loose.isDeleted(key)
+      const deps = { ...this.#collectDeps(), count: jointCount(this.#counters), recent: this.cache.recent, mayDelete }
+      await this.loose.during(false, () => collect(deps, options))
+    })
+  }
+
+  /** See `measureUnpinned`. */
+  unpinned(pinned: AsyncIterable<CID>, options: Abortable): Promise<LooseSize> {
+    return measureUnpinned(this.#collectDeps(), pinned, options)
+  }
+
+  #collectDeps(): Omit<CollectDeps, 'count'> & { loose: LooseBlocks; files: SpreadFiles } {
+    const stored = { catalog: this.#catalog, files: this.#files, pins: this.pins, aliases: this.aliases }
+    return {
+      ...stored,
+      loose: this.loose,
+      reader: this,
+      linksOf: this.#linksOf,
+      oldestLease: () => this.#oldestLease(),
+    }
   }
 
   /** The generation of the oldest lease that protects blocks. The set is in creation order, so that is the first. */

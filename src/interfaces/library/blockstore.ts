@@ -77,7 +77,7 @@ export class Blocks {
       const { store, environment, needOnline } = this.#deps
       if (!store.has(cid) && !store.loose.keeps(cid.multihash.bytes)) return
       await environment.withReserve(() => store.loose.delete(cid))
-      needOnline().collectSoon()
+      needOnline().finishDeletionsSoon()
     })
   }
 
@@ -115,13 +115,13 @@ export class Blocks {
     })
   }
 
-  /** Runs a garbage collection now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
+  /** Collects the deleted blocks now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
   async #finishDeleting(cid: CID | undefined, signal: AbortSignal): Promise<void> {
     const { store, operations, environment } = this.#deps
     // Two rounds, because a collection that is already running may have begun before the deletion.
     for (let round = 0; round < 2 && store.loose.awaitsCollection(cid); round++) {
       this.#collecting ??= operations
-        .run({}, (signal) => environment.withReserve(() => store.gc({ signal })))
+        .run({}, (signal) => environment.withReserve(() => store.finishDeletions({ signal })))
         .finally(() => {
           this.#collecting = undefined
         })

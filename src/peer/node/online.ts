@@ -145,6 +145,8 @@ export interface Online extends AsyncDisposable {
   change(config: Config): Promise<void>
   /** Schedules a garbage collection within a few seconds. */
   collectSoon(): void
+  /** Like `collectSoon`, but only for the blocks that an application has deleted. */
+  finishDeletionsSoon(): void
   /** All background work. */
   readonly loops: readonly WorkerLoop[]
 }
@@ -227,6 +229,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
       if (isPresenceNew) await components.records.votes.followPresence({})
     },
     collectSoon: () => collecting.soon(),
+    finishDeletionsSoon: () => collecting.finishDeletionsSoon(),
     [Symbol.asyncDispose]: () => closing.close(),
   }
 }

@@ -36,6 +36,7 @@ async function collectingStore(work: (world: CollectingWorld) => Promise<void>):
   const counted = {
     cache: store.cache,
     stats: () => store.stats(),
+    finishDeletions: (options) => store.finishDeletions(options),
     garbage: () => store.garbage(),
     gc: (options: Parameters<Store['gc']>[0]) => {
       world.startedMs.push(clock.monotonicMs())
@@ -347,3 +348,17 @@ test('a mount caches nothing in the reserve of the disk', async () => {
   await readThroughMount(store, [blockOf(100_000)])
   assert.equal(store.stats().blocks, 0)
 })
+
+test('a deletion from the blockstore is collected soon, without other garbage', () =>
+  collectingStore(async ({ clock, store, collecting }) => {
+    const blocks = [blockOf(100), blockOf(100)]
+    await clock.until(putAll(store, blocks))
+    await clock.until(store.loose.delete(blocks[0].cid))
+
+    collecting.finishDeletionsSoon()
+    await clock.advance(2 * times.collectSoonMs)
+    assert.deepEqual(
+      blocks.map(({ cid }) => store.has(cid)),
+      [false, true],
+    )
+  }))
