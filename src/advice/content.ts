@@ -10,3 +10,11 @@ export const addBeforeCollecting = `add or fetch them again before you run '${co
 export const findRoomForPin = `run '${commands.doctor()}' there to see whether the capacity is reached or a disk is full or missing. You can also add a machine, or unpin content that you do not need`
 
 export const removeAllPins = `'${commands.pinRm('REF')}' removes all of these pins`
+
+export const pinBlockstoreData = `data that a program has put in the blockstore is copied only after '${commands.pinAdd('CID')}' of its root`
+
+export const changeExistingPins = `existing pins keep their number of copies; '${commands.pinAdd('REF')}' raises it to this setting, or lowers it after '${commands.pinRm('REF')}'`
+
+export function pinNamed(cid: string): string {
+  return `a name does not keep or replicate its content; '${commands.pinAdd(cid)}' does`
+}

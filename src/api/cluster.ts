@@ -9,6 +9,7 @@ import { addresses } from './content.ts'
 import { finding } from './findings.ts'
 import { converted } from './folder-conversion.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
+import { unpinned, zoneWarning } from './pins.ts'
 import {
   count,
   either,
@@ -86,6 +87,7 @@ export const joined = object({
   bootstrap: addresses('addresses contained in the invite'),
   connected: flag('true if the running peer has switched to the cluster; false if it will at the next start'),
   zone: optional(text('the zone that this machine has taken from the invite')),
+  warning: zoneWarning,
   rendezvous: optional(text('the `rendezvous` setting, if this machine has taken it from the invite')),
   keptRole: optional(text('the role that this member has kept, if the invite is for a different role')),
   visible: optional(visible),
@@ -141,6 +143,7 @@ const invited = object({
   ),
   role: optional(word(roles, 'present if the invite is a ticket, which works only while this machine is reachable')),
   zone: optional(text('the zone that the invited machine takes')),
+  warning: zoneWarning,
   grants: optional(
     list(text(), 'with the option `folders`: the names of the private folders that the invite gives access to'),
   ),
@@ -179,6 +182,7 @@ const left = object({
   peerId: text<PeerId>(),
   short: optional(count('pins and folders for which too few members are left to hold all wanted copies')),
   unshared: optional(list(finding, 'changes that could not be handed off, and stay on this machine only')),
+  unpinned,
 })
 export type Left = TypeOf<typeof left>
 

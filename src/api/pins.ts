@@ -108,6 +108,12 @@ const verified = object({
 })
 export type Verified = TypeOf<typeof verified>
 
+export const unpinned = optional(
+  object({ blocks: count(), bytes: count() }, 'blockstore data that no pin covers; leaving does not hand it off'),
+)
+
+export const zoneWarning = optional(text("present if the zone differs from another member's only in case"))
+
 export const preview = object({
   change: word(['leave', 'forget', 'zone']),
   peerId: text<PeerId>(),
@@ -116,6 +122,8 @@ export const preview = object({
   bytes: count('upper bound on the bytes that would be copied'),
   byPeer: record(count(), 'bytes per receiving member'),
   short: count('pins that would be under-replicated'),
+  unpinned,
+  warning: zoneWarning,
   unreached: list(text<PeerId>(), 'members that did not report their pins; the totals may be incomplete'),
 })
 export type PreviewInfo = TypeOf<typeof preview>

@@ -18,7 +18,7 @@ const finding = object({
   kind: word(
     [
       ...['files', 'versions', 'changes', 'unscanned', 'paused', 'unshareable', 'localChanges', 'staged'],
-      ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote'],
+      ...['pins', 'names', 'records', 'encrypted', 'soleReader', 'soleAdmin', 'unchecked', 'remote', 'blockstore'],
     ] as const,
     'docs/reference/risk.md describes each',
   ),
@@ -27,7 +27,7 @@ const finding = object({
     'loss: no other machine has a copy that counts; unknown: another machine may have a copy, but it is not proven; access: no data would be lost, but the right to read a folder or manage the cluster would',
   ),
   folder: optional(text()),
-  count: count('number of files, versions, pins, names or records; 0 where that does not apply or is unknown'),
+  count: count('number of files, versions, pins, names, records or blocks; 0 where that does not apply or is unknown'),
   bytes: count(),
   items: list(text(), 'paths, labels or names; at most `itemsMax`'),
   obstacles: list(obstacle, 'why there is no proven copy elsewhere; empty if no other machine is assigned'),

@@ -7,6 +7,7 @@ import type { Peer } from '../api/operations.ts'
 import { systemClock } from '../base/clock.ts'
 import { BaseError, codeOf } from '../base/errors.ts'
 import { exitProcess } from '../base/exit.ts'
+import type { Log } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { times } from '../core/times.ts'
 import { parseTime } from '../core/units.ts'
@@ -202,7 +203,10 @@ export class Context {
    * Returns the running peer, or else opens the home directory in this process. `doing` is the command's name, which is
    * shown to other processes that find the directory locked.
    */
-  async anyPeer(doing: string, { online = false } = {}): Promise<Peer> {
+  async anyPeer(
+    doing: string,
+    { online = false, log }: { online?: boolean; log?: Log | undefined } = {},
+  ): Promise<Peer> {
     const running = await this.#running()
     if (running) return running
     await this.requireOwner()
@@ -210,7 +214,7 @@ export class Context {
     countBuffersAsHeap()
     try {
       const home = this.#scratch?.home ?? this.home
-      return await openPeer({ home, online, doing, hasDesktop: true, signal: this.signal })
+      return await openPeer({ home, online, doing, ...(log && { log }), hasDesktop: true, signal: this.signal })
     } catch (error) {
       // A peer may have started since the check above.
       const begun = codeOf(error) === 'ALREADY_RUNNING' ? await this.#running() : undefined

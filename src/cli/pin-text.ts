@@ -1,6 +1,7 @@
 // The flags for a pin's replication and expiry, and the formatting of a pin as one line or in detail. src/api/pins.ts
 // explains the fields.
 
+import * as contentAdvice from '../advice/content.ts'
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
 import { causeOf } from '../content/pins/verdict.ts'
@@ -154,4 +155,8 @@ export function previewText(preview: PreviewInfo): string {
     )
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
+}
+
+export function unpinnedWarning({ blocks, bytes }: NonNullable<PreviewInfo['unpinned']>): string {
+  return `warning: leaving does not hand off ${counted(blocks, 'unpinned block')} (${formatSize(bytes)}) on this machine; ${contentAdvice.pinBlockstoreData}`
 }

@@ -2,6 +2,7 @@
 // peer that reads them has another working directory.
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
+import * as contentAdvice from '../../advice/content.ts'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { requireName } from '../../content/records/names.ts'
@@ -85,6 +86,7 @@ export const registerAdd: Register = (parent) =>
           output.say(
             `${name} previously pointed to ${before}, which is still stored; '${commands.pinRm(before)}' unpins it`,
           )
+        if (name !== undefined && !pin) output.say(contentAdvice.pinNamed(added.cid))
         for (const what of leftOut(added, path)) output.say(what)
       }
       if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))

@@ -39,11 +39,14 @@ export const registerCar: Register = (parent) => {
       for (const file of files) {
         const source = await sourceAt(file)
         const total = file === '-' ? undefined : (await stat(file)).size || undefined
-        for (const imported of await peer.importCar(source, {
+        const roots = await peer.importCar(source, {
           pin: flags.pin !== false,
           signal,
           onProgress: (progress) => output.progress(progress.phase === 'reading' ? { ...progress, total } : progress),
-        })) {
+        })
+        if (roots.length === 0) output.say(`${file} names no root, so nothing is pinned, and gc may delete its blocks`)
+
+        for (const imported of roots) {
           await output.result(imported, `${imported.cid}  ${imported.blocks} blocks, ${formatSize(imported.bytes)}`)
           if (imported.note) output.say(imported.note)
         }

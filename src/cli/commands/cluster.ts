@@ -99,6 +99,7 @@ async function invite({ peer, output, signal }: OnPeer, flags: Record<string, un
     )
   await output.result(invited, invited.line)
   if (invited.rotated) sayRotated(output, invited.rotated)
+  if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (invited.note) output.say(invited.note)
   if (invited.disclosure)
     output.say(

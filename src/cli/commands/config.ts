@@ -2,8 +2,11 @@
 // src/peer/home/config.ts.
 
 import * as commands from '../../advice/commands.ts'
+import * as contentAdvice from '../../advice/content.ts'
+import { silentLog } from '../../base/log.ts'
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
+import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
 import { define, type Register } from '../define.ts'
 
 export const registerConfig: Register = (parent) =>
@@ -19,7 +22,11 @@ export const registerConfig: Register = (parent) =>
     ],
     async action(context, [key, value]) {
       const { output } = context
-      await using peer = await (value === undefined ? context.readingPeer('config') : context.anyPeer('config'))
+      // If no peer is running, only the log reports a clash with the zones of the stored members.
+      const log = key === 'zone' ? { ...silentLog, warn: (text: string) => output.say(`warning: ${text}`) } : undefined
+      await using peer = await (value === undefined
+        ? context.readingPeer('config')
+        : context.anyPeer('config', { log }))
       const settings = await peer.config(key, value)
       const lines = Object.entries(settings).map(([name, now]) => {
         const shown = showSetting(name as ConfigKey, now)
@@ -27,7 +34,7 @@ export const registerConfig: Register = (parent) =>
       })
       await output.result(settings, lines.join('\n'))
       if (value === undefined) return
-      const warning = settingWarning(String(key), value)
+      const warning = key === 'zone' ? await askZoneWarning(peer, value) : settingWarning(String(key), value)
       if (warning) output.say(`warning: ${warning}`)
       const isAtOnce = configKeys[key as ConfigKey].atOnce
       const condition =
@@ -40,5 +47,6 @@ export const registerConfig: Register = (parent) =>
               'restart',
             ),
       )
+      if (key === 'copies') output.say(contentAdvice.changeExistingPins)
     },
   })

@@ -22,6 +22,7 @@ export async function inviteFriend(on: OnPeer, given: InviteOptions): Promise<vo
     const plain = `stays unencrypted, and gets no copy on your friend's machine until you run '${commands.folderSetPrivate(name)}'`
     output.say(oneLine(`${name} ${isPrivate ? 'is now private' : plain}`))
   }
+  if (invited.warning) output.say(`warning: ${invited.warning}`)
   if (note) output.say(note)
   if (withoutRendezvous.length > 0) {
     const { rendezvous } = await peer.config('rendezvous')

@@ -58,6 +58,7 @@ export async function sayJoined({ peer, output }: OnPeer, joined: Joined, home?:
     output.say(
       `this machine is now in zone '${joined.zone}'; '${commands.inHome(home, commands.configZone('NAME'))}' changes that`,
     )
+  if (joined.warning) output.say(`warning: ${joined.warning}`)
   for (const text of joinedLines(joined)) output.say(text)
   const { capacity = 0 } = await peer.config('capacity')
   if (Number(capacity) > 0)

@@ -9,6 +9,7 @@ import { spanText } from '../../peer/health/problems/problem.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { unpinnedWarning } from '../pin-text.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, and '${commands.keyCreate('NAME')}' makes a new one`
@@ -42,6 +43,7 @@ export const registerMembers: Register = (parent) => {
       output.say(accessKeysEnded)
       for (const { message } of left.unshared ?? [])
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
+      if (left.unpinned) output.say(unpinnedWarning(left.unpinned))
       if (left.short)
         output.say(
           `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run '${commands.invite()}' on one of them to add a machine`,

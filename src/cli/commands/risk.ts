@@ -1,6 +1,7 @@
 // `potluck risk`: what would be lost if a machine died now, and what to do about it. It turns the typed report into
 // sentences.
 import * as commands from '../../advice/commands.ts'
+import * as contentAdvice from '../../advice/content.ts'
 import type { Obstacle, RiskFinding, RiskReport } from '../../api/risk.ts'
 import { counted, describeDuration, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -100,6 +101,7 @@ function describe(
     versions: exposed('earlier version'),
     pins: exposed('pin'),
     names: exposed('name'),
+    blockstore: [exposed('unpinned block')[0], contentAdvice.pinBlockstoreData],
     encrypted: [`encrypted data of ${exposed('private folder')[0]}`, advice],
     changes: [`the latest changes have no proven copy ${elsewhere}`, 'check again in a moment'],
     staged: ['changes in a mount are not shared yet', `close the files in it, and run '${commands.wait()}'`],

@@ -11,7 +11,7 @@ import { mountLine } from '../../peer/mounts/text.ts'
 import type { Context } from '../context.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { pinPage, previewText } from '../pin-text.ts'
+import { pinPage, previewText, unpinnedWarning } from '../pin-text.ts'
 import { lockedLines } from './folder-snapshots.ts'
 
 export const registerStatus: Register = (parent) =>
@@ -41,6 +41,8 @@ export const registerStatus: Register = (parent) =>
           throw new NodeError('REQUEST_INVALID', '--preview covers all pins, and cannot be used with a REF')
         await using peer = await context.runningPeer()
         const previewed = await peer.status({ preview: String(preview), signal })
+        if (previewed.warning) output.say(`warning: ${previewed.warning}`)
+        if (previewed.unpinned) output.say(unpinnedWarning(previewed.unpinned))
         return await output.result(previewed, previewText(previewed))
       }
       await using peer = await context.readingPeer('status')

@@ -11,6 +11,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { Progress } from '../../core/progress.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
+import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
 import { faultOf } from '../../peer/http-client/check.ts'
 import type { Route } from './legacy.ts'
 import { httpLimits, httpTimes } from './limits.ts'
@@ -61,9 +62,11 @@ export function serveOperations(
     try {
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
-      const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', warning)
+      const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', headerText(warning))
       const args = read(request, warn)
       if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
+      if (operation.path === 'config' && args.key === 'zone' && typeof args.value === 'string')
+        warn(await askZoneWarning(peerFor(request), args.value))
       const run: Run = (context) => perform(peerFor(request), named, args, context)
       const give = named.isLegacyStream ? sendLinesAtOnce : senderFor(operation, request)
       await give({ request, reply, signal: gone.signal, run })
@@ -73,6 +76,11 @@ export function serveOperations(
     }
     return reply
   })
+}
+
+/** Percent-encodes the characters that a header cannot carry. */
+function headerText(text: string): string {
+  return text.toWellFormed().replace(/[^ -~]|%/gu, encodeURIComponent)
 }
 
 /** Calls the peer method that implements an operation, with the positional arguments and then the options. */

@@ -46,7 +46,7 @@ async function send(path, { headers, ...options }) {
     throw options.signal?.aborted ? options.signal.reason : unreached(error)
   })
   const warning = response.headers.get('x-potluck-warning')
-  if (response.ok && warning) sayWrong({ message: `Check this value: ${warning}` })
+  if (response.ok && warning) sayWrong({ message: `Check this value: ${decodeURIComponent(warning)}` })
   if (response.ok) return response
   const { error } = await response.json().catch(() => ({}))
   throw new PeerError(error ?? { code: 'INTERNAL', message: `potluck answered ${response.status}` })

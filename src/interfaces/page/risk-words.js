@@ -50,6 +50,7 @@ export function describeFinding({ kind, severity, folder, count, bytes, obstacle
     versions: { title: `${amount('earlier version')} ${lack}`, ...remedy },
     pins: { title: `${amount('pin')} ${lack}`, ...remedy },
     names: { title: `${amount('name')} ${lack}`, ...remedy },
+    blockstore: { title: `${amount('unpinned block')} ${lack}`, advice: 'The program that stored them must pin them.' },
     encrypted: { title: `Encrypted data of ${amount('private folder')} ${lack}`, ...remedy },
     changes: { title: `The latest changes have no proven copy ${elsewhere}`, advice: 'Check again in a moment.' },
     staged: {

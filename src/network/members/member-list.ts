@@ -361,3 +361,16 @@ export function claimedAddresses(addresses: string[]): string[] {
   // The last slot is reserved for the address that encodes presence (see claim.ts).
   return fit.sort((a, b) => rank(a) - rank(b)).slice(0, memberLimits.claimAddressesMax - 1)
 }
+
+/** The claims in a table, for use while no peer runs. Their signatures are not checked again. */
+export function storedClaims(table: Table): Claim[] {
+  return [...table.range({ from: prefix, to: `${prefix}~` })].flatMap(([, bytes]) => {
+    try {
+      const entry = decodeEntry(bytes)
+      return entry.kind === 'claim' ? [entry.claim] : []
+    } catch {
+      // `MemberList.load` reports a damaged entry at the next start.
+      return []
+    }
+  })
+}

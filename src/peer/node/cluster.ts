@@ -16,6 +16,7 @@ import { type Members, type MembersDeps, type MembersOptions, openMembers } from
 import { Ledger, type LedgerLinks } from '../../network/rights/ledger.ts'
 import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
+import { watchZones } from '../home/zone-warnings.ts'
 import { type Circle, openCircles } from './circles.ts'
 
 export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
@@ -108,6 +109,7 @@ export async function openMembership(
   scope.defer(members.onChange(() => ledger.isEmpty || sync.wake()))
   const note = (): void => ports.activities?.members.note()
   scope.defer(members.onChange(note))
+  scope.defer(watchZones(members, ports.log))
   scope.defer(ledger.onChange(note))
   scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
   const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])

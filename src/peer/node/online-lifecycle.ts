@@ -13,7 +13,9 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { disclosureOf } from '../../core/rendezvous.ts'
 import { times } from '../../core/times.ts'
+import { storedClaims } from '../../network/members/member-list.ts'
 import { parseAddress } from '../../network/p2p/addresses.ts'
+import { peerIdOf } from '../../network/p2p/identity.ts'
 import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
 import { publicBootstrap } from '../home/bootstrap.ts'
 import { changeHome, finishChange, inverseChange, journalChange } from '../home/change.ts'
@@ -29,6 +31,7 @@ import {
 import { withDiskDefaults } from '../home/config-disks.ts'
 import { NodeError } from '../home/errors.ts'
 import { clusterTables } from '../home/tables.ts'
+import { ownZoneWarning, zoneWarning } from '../home/zone-warnings.ts'
 import { requireMayLeave } from './access/role-checks.ts'
 import { visibleAfterJoin } from './arriving.ts'
 import { connectToAny } from './first-contact.ts'
@@ -38,6 +41,7 @@ import { HubList, isAddressOf } from './known-hubs.ts'
 import { nodeTimes } from './limits.ts'
 import { type LeaveOptions, leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
+import { unpinnedData } from './unpinned.ts'
 
 export class OnlineLifecycle implements AsyncDisposable {
   readonly #deps: OnlineDeps
@@ -170,8 +174,10 @@ export class OnlineLifecycle implements AsyncDisposable {
   }
 
   /** Adds the other members and the renamed folders to the result. If no member answers, folders are renamed later. */
-  async #arrived(joined: Joined, { signal }: Abortable): Promise<Joined> {
+  async #arrived(result: Joined, { signal }: Abortable): Promise<Joined> {
     const { folders, components } = this.#online ?? {}
+    const warning = components && ownZoneWarning(components.members)
+    const joined = { ...result, ...(warning && { warning }) }
     if (!joined.visible || !folders || !components) return joined
     const { names } = folders.plain
     const isListed = await names.relist({ signal }).catch(() => void signal?.throwIfAborted())
@@ -247,6 +253,8 @@ export class OnlineLifecycle implements AsyncDisposable {
       ({ short }) => short,
       () => 0,
     )
+    // Measure this before the handoff, which releases the roots that show what is pinned.
+    const unpinned = await unpinnedData(this.#deps.store, components.pins, { signal })
     const { controller, detach } = linkedController(signal)
     const onClose = () => controller.abort(this.#session.signal.reason)
     const session = this.#session.signal
@@ -270,7 +278,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       })
       if (failure) throw failure
       this.#online?.collectSoon()
-      return { peerId, ...(short > 0 && { short }) }
+      return { peerId, ...(short > 0 && { short }), ...(unpinned && { unpinned }) }
     })
   }
 
@@ -287,6 +295,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       // Validate addresses now: an invalid one would make the next start fail.
       if (key === 'listen' || key === 'announce' || key === 'bootstrap')
         for (const text of set[key] as string[]) if (key !== 'bootstrap' || text !== publicBootstrap) parseAddress(text)
+      if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
       if (key === 'bootstrap') return await this.#setBootstrap(set[key] as string[])
       if (configKeys[key as ConfigKey].atOnce) {
         const config = mergeConfig(set, this.#config)
@@ -298,6 +307,18 @@ export class OnlineLifecycle implements AsyncDisposable {
       }
       return await configure(home, key, value)
     })
+  }
+
+  async #warnOfStoredZones(zone: string): Promise<void> {
+    const { home, store, log } = this.#deps
+    const claims = storedClaims(store.table(clusterTables.members))
+    if (claims.length < 2) return
+
+    const identity = await home.readSecret('identity.key')
+    const self = identity && peerIdOf(identity)
+    const others = claims.filter(({ peer }) => peer !== self)
+    const warning = zoneWarning(zone, others)
+    if (warning) log.warn(warning)
   }
 
   /** Stops dialing a non-member hub, given by its address, peer ID or ID suffix. Undefined if there is no such hub. */

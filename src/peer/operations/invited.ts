@@ -14,6 +14,7 @@ import { inviteLine } from '../../network/p2p/secrets/secrets.ts'
 import { parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { parseRole } from '../home/parse-role.ts'
+import { zoneWarning } from '../home/zone-warnings.ts'
 import { ticketLimits } from '../node/access/limits.ts'
 import { requireMember } from '../node/membership.ts'
 import type { Online } from '../node/online.ts'
@@ -49,7 +50,8 @@ export async function invitation(
   const further = hub ? [] : furtherAddresses(addresses, others)
   const advice = adviceOn([...addresses.filter((one) => !isRendezvous(one)), ...further], host.status().rendezvous, hub)
   const zone = place === undefined ? undefined : (parseSetting('zone', place, 'invite') as string)
-  const noted = { ...advice, ...(zone !== undefined && { zone }) }
+  const warning = zone && zoneWarning(zone, members.members())
+  const noted = { ...advice, ...(zone !== undefined && { zone }), ...(warning && { warning }) }
   const hasTerms = given !== undefined || expiresMs !== undefined || once
   if (hub && (hasTerms || zone !== undefined))
     throw new NodeError('REQUEST_INVALID', 'an invite for a hub cannot have a role, a zone, an expiry or a single use')

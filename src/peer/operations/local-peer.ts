@@ -59,6 +59,7 @@ import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import { registerKeys } from '../node/objects.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import { unpinnedData } from '../node/unpinned.ts'
 import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
 import { add } from './adding.ts'
 import { beforeSnapshot, publishPending } from './barrier.ts'
@@ -447,7 +448,9 @@ export class LocalPeer implements Peer {
       const components = requireMember(online.components)
       return await this.#operations.run(options, async (signal) => {
         await learnMachines(online, /^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], { clock, signal })
-        return await previewChange(components, online.machines.names, preview, { signal })
+        const info = await previewChange(components, online.machines.names, preview, { signal })
+        const unpinned = info.change === 'leave' && (await unpinnedData(this.#deps.store, components.pins, { signal }))
+        return { ...info, ...(unpinned && { unpinned }) }
       })
     }
     if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(this.#own, { signal }))

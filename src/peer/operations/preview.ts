@@ -5,6 +5,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { Change } from '../../content/pins/ports.ts'
 import { type Config, parseSetting } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
+import { ownZoneWarning } from '../home/zone-warnings.ts'
 import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
 import { memberNamed } from '../node/membership.ts'
@@ -21,7 +22,8 @@ export async function previewChange(
   const { kind, ...change } = changeOf(cluster, names, asked)
   const preview = await cluster.pins.preview({ kind, ...change } as Change, options)
   const { peer: peerId, ...zone } = change
-  return { change: kind, peerId, ...zone, ...preview }
+  const warning = 'zone' in change && ownZoneWarning(cluster.members, change.zone)
+  return { change: kind, peerId, ...zone, ...preview, ...(warning && { warning }) }
 }
 
 function changeOf({ members }: Cluster, names: MachineNames, asked: string): Change {

@@ -56,7 +56,7 @@ function Questions({ onInvited }) {
 }
 
 /** @param {Invited} props */
-function Ticket({ line, note, folders = [], withoutRendezvous = [] }) {
+function Ticket({ line, note, warning, folders = [], withoutRendezvous = [] }) {
   const [joined, names] = [useNewMembers(), useNames()]
   if (joined.length > 0)
     return html`
@@ -71,5 +71,6 @@ function Ticket({ line, note, folders = [], withoutRendezvous = [] }) {
         : html`<p class="banner care"><bdi>${name}</bdi> is not private, and gets no copy there. ${why && sentence(why)}</p>`,
     )}
     ${withoutRendezvous.length > 0 && html`<p class="banner">Set “Connect without an open port” in the settings of ${names(withoutRendezvous)} too, to reach your friend while this machine is off.</p>`}
+    ${warning && html`<p class="banner care"><${Message} text=${warning} /></p>`}
     ${note && html`<p class="banner"><${Message} text=${note} /></p>`}`
 }

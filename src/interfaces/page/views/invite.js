@@ -83,6 +83,7 @@ export function InviteDialog({ onClose }) {
           <summary>The machine is in another house</summary>
           <${Field} label="Name of that place" value=${zone} onChange=${(/** @type {string} */ zone) => change({ zone })}
             hint="Such as “cabin”. Its copies count as off-site only if the place has a name." />
+          ${made.invite?.warning && html`<p class="banner care"><${Message} text=${made.invite.warning} /></p>`}
           ${made.invite?.note && html`<${Reaching} ...${made.invite} onRendezvous=${withRendezvous} />`}
         </details>
         <${RoleAndExpiry} ...${terms} onChange=${change} />

@@ -6,7 +6,7 @@ import { Act } from '../parts/act.js'
 import { useAnswer } from '../parts/answer.js'
 import { EndsAtLogout } from '../parts/autostart.js'
 import { Field, Form } from '../parts/fields.js'
-import { say } from '../parts/notice.js'
+import { say, sayWrong } from '../parts/notice.js'
 import { ask } from '../peer.js'
 import { counted } from '../words.js'
 
@@ -36,7 +36,8 @@ export function JoinForm({ onJoined, onTried, isInUse, children }) {
       return result.second ? setSecond(result) : onJoined()
     }
     /** @type {import('../../../api/cluster.ts').Joined} */
-    const { renamed = [] } = await ask('join', { line }).finally(onTried)
+    const { renamed = [], warning } = await ask('join', { line }).finally(onTried)
+    if (warning) sayWrong({ message: warning })
     if (renamed.length > 0)
       say(renamed.map(({ from, to }) => `The cluster has another ${from}, so yours is now ${to}.`).join(' '))
     return onJoined()

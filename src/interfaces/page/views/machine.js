@@ -119,10 +119,11 @@ function RemovalDialog({ title, text, preview, verb, run, done, onClose }) {
   `
 }
 
-function movedText({ why, pins, bytes, short, unreached }) {
+function movedText({ why, pins, bytes, short, unreached, unpinned }) {
   if (why) return `The amount of data to copy is unknown: ${why}.`
   const moved = pins === 0 ? 'Nothing has to be copied.' : `Up to ${sizeText(bytes)} are copied to other machines.`
   const lacking = short > 0 ? ` ${counted(short, 'item')} will have fewer copies than you wanted.` : ''
   const unsure = unreached.length > 0 ? ' There may be more: not all machines answered.' : ''
-  return moved + lacking + unsure
+  const staying = unpinned ? ` ${sizeText(unpinned.bytes)} that a program has stored without a pin stay only here.` : ''
+  return moved + lacking + staying + unsure
 }

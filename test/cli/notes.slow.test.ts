@@ -1,0 +1,26 @@
+// What commands say on stderr when their effect differs from what their words suggest.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Program } from '../twins/program.ts'
+
+test('commands report overruled options and similar zones, also without a running peer', async () => {
+  await using program = await Program.open()
+  const first = await program.start('first', '--zone', 'Дача')
+  const second = await program.start('second')
+  const clash = /warning: the zones 'дача' and 'Дача' differ only in case/
+
+  const invited = await first.run('invite', '--zone', 'дача')
+  assert.match(invited.stderr, clash)
+  assert.match((await second.run('join', invited.lines[0].line)).stderr, clash)
+  assert.match((await second.run('config', 'zone', 'дача')).stderr, clash)
+
+  const [{ cid }] = (await first.run('add', import.meta.filename)).lines
+  assert.match((await second.run('pin', 'add', cid, '--copies', '2')).stderr, /keeps 3 copies instead of 2/)
+  assert.match((await first.run('config', 'copies', '4')).stderr, /existing pins keep/)
+  assert.match((await first.run('pin', 'rm', cid)).stderr, /also needs stays stored/)
+  assert.match((await first.run('add', import.meta.filename, '--no-pin', '--name', 'x')).stderr, /does not keep/)
+
+  await second.end('SIGTERM')
+  assert.doesNotMatch((await second.run('config', 'zone', 'Дача')).stderr, /warning/)
+  assert.match((await second.run('config', 'zone', 'дача')).stderr, clash)
+})
