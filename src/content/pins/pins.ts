@@ -484,6 +484,7 @@ export class Pins implements AsyncDisposable {
   async #statusAfter(pin: Pin, signal: AbortSignal | undefined): Promise<PinInfo> {
     if (pin.set)
       return (
+        // Fall back to what the record itself says.
         (await this.#describe(pin, undefined, signal).catch(() => undefined))?.info ??
         infoOf(this.#parts, pin, undefined)
       )

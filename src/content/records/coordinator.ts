@@ -7,6 +7,7 @@ import { abortable } from '../../base/abort.ts'
 import { sameBytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { handledElsewhere } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -250,10 +251,7 @@ export class QuorumCoordinator {
       // The write fails if its issuer cannot store it, however many other owners have.
       await abortable(issued.answer, asked.signal)
     } finally {
-      void issued.answer.then(
-        () => this.#leaveHints(key, issued.set, plan, call),
-        () => {},
-      )
+      void issued.answer.then(() => this.#leaveHints(key, issued.set, plan, call), handledElsewhere)
     }
     const outcome = this.#outcome(key, plan, call, isEnough)
     if (!isEnough && (asked.level !== undefined || asked.isStrict))

@@ -4,6 +4,7 @@
 
 import { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
+import { missingBlock } from '../../base/failures.ts'
 import { Inconclusive, joinReads, requireConclusive } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { registerPrefix } from '../commits/register.ts'
@@ -93,7 +94,7 @@ export class PlainCopies {
   async #read(root: CID, signal: AbortSignal): Promise<State | PeerId[]> {
     const { store, fetcher, membership, pins } = this.#deps
     const { groups } = pins.pool
-    const here = await readState(store, root, { signal }).catch(() => undefined)
+    const here = await readState(store, root, { signal }).catch(missingBlock)
     if (here) return here
     const { absent, silent } = await groups.probe([root], { signal })
     const others = membership.members().flatMap(({ peer }) => (peer === membership.self ? [] : [peer]))

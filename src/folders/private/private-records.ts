@@ -5,6 +5,7 @@
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Found } from '../../content/records/types.ts'
@@ -79,7 +80,7 @@ export class PrivateRecords extends FolderRecords {
     const stops = [
       super.onHead(id, (_peer, head) => {
         if (!head || sequenceOf(head) < sequenceOf(this.#newest.get(head.peer))) return
-        this.#remember(head).catch(() => {})
+        this.#remember(head).catch(logged(this.#deps.log, 'store the head of a private folder'))
         notify(head)
       }),
       this.#deps.ledger.onChange(() => {

@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { lazy } from '../../base/lazy.ts'
 import type { Turns } from '../../base/turns.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
@@ -166,7 +167,9 @@ export class ClosedFolders extends WakeableWorker {
       const isInGroups = isGrouped && isSubject(states, root)
       if (peer === membership.self || !member || !(isWhole || isInGroups) || pins.awayMs(peer) > 0) continue
       await using session = fetcher.session(root, undefined, { ...options, hints: [member] })
-      const its = await readState(session, root, options).catch(() => undefined)
+      const its = await readState(session, root, options).catch(
+        logged(this.#deps.log, 'confirm a copy before a deletion', options.signal),
+      )
       // The other machine's state must include ours. Even then its head may be outdated, so a proof of the copy is
       // required as well.
       if (!its || !includes(its, own)) continue

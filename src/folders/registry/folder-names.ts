@@ -4,6 +4,7 @@
 import * as folderAdvice from '../../advice/folders.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import { Inconclusive, requireConclusive } from '../../core/inconclusive.ts'
@@ -296,7 +297,7 @@ export class FolderNames implements Worker {
     // After a merge this machine may have the folder open twice. One is closed, and its directory keeps its files.
     const [kept, closed] = other?.options.path === undefined && path !== undefined ? [folder, other] : [other, folder]
     if (kept && closed) {
-      await closed.disk.scan(options).catch(() => {})
+      await closed.disk.scan(options).catch(logged(this.#deps.log, 'scan a folder before closing it', options.signal))
       if (closed.state.cid) await kept.state.join(closed.state.cid, options)
       await this.#folders.close(closed.options.name)
     }

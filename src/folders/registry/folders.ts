@@ -201,6 +201,7 @@ export class Folders implements AsyncDisposable {
     // Right after `folder share`, wait for the first scan, which takes only moments for a small folder.
     if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
       const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
+      // The scan goes on in the background, and its failures show in the folder's status.
       await withDeadline(clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
     }
     const known = open ? undefined : await records.get(name, { signal })

@@ -5,7 +5,7 @@ import type { Replication } from '../../api/pins.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
+import { logged, loggedUnlessAborted, missingBlock } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import { type StepResult, type Worker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
@@ -134,7 +134,13 @@ export class FolderReplication implements AsyncDisposable {
     if (!checked || !includes(checked, state)) return false
     const [key, atMs] = [covered.toString(), clock.monotonicMs()]
     if (this.#lastProof?.key !== key || atMs - this.#lastProof.atMs >= folderLimits.echoMs)
-      this.#lastProof = { key, atMs, isProven: this.set.isProvenElsewhere().catch(() => false) }
+      this.#lastProof = {
+        key,
+        atMs,
+        isProven: this.set
+          .isProvenElsewhere()
+          .catch((error: unknown) => logged(this.#deps.log, 'confirm a copy before a deletion')(error) ?? false),
+      }
     return await this.#lastProof.isProven
   }
 

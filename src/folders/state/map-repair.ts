@@ -4,6 +4,7 @@
 
 import type { CID } from 'multiformats/cid'
 import { backOffMs } from '../../base/backoff.ts'
+import { logged, loggedUnlessAborted } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { type Block, codecs } from '../../core/block.ts'
@@ -60,9 +61,16 @@ export class MapRepair extends WakeableWorker implements Disposable {
       const damaged: string[] = []
       const hasDamage = store.hasLosses || this.#damaged.length > 0
       for (const folder of hasDamage ? this.#folders.all() : [])
-        if (!(await this.#repair(folder, signal).catch(() => signal.throwIfAborted())))
+        if (
+          !(await this.#repair(folder, signal).catch(
+            loggedUnlessAborted(this.#deps.log, 'repair the file list of a folder', signal),
+          ))
+        )
           damaged.push(folder.options.name)
-      if (hasDamage && !(await pins.pool.repairIndex().catch(() => false)))
+      if (
+        hasDamage &&
+        !(await pins.pool.repairIndex().catch(logged(this.#deps.log, 'repair the index of encrypted blocks', signal)))
+      )
         damaged.push('the index of encrypted blocks')
       this.#damaged = damaged
       this.#attempts = damaged.length > 0 ? this.#attempts + 1 : 0

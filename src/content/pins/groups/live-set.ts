@@ -7,7 +7,7 @@ import { CID } from 'multiformats/cid'
 import type { Abortable } from '../../../base/abort.ts'
 import { Breaks } from '../../../base/breaks.ts'
 import { sentenceOf } from '../../../base/errors.ts'
-import { logged, missingBlock, useFallback } from '../../../base/failures.ts'
+import { logged, loggedUnlessAborted, missingBlock, useFallback } from '../../../base/failures.ts'
 import { keyOfBlock } from '../../../core/block.ts'
 import { acceptPartial, Inconclusive } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -369,8 +369,11 @@ export class LiveSet implements StoredSet {
     if (!sealing || bytesOf(added) > groupLimits.resealedBytesMax) return
     const lacking = added.filter(({ cid }) => !readable.has(cid))
     const known = plainEntries(this.deps, lacking)?.filter(({ cid }) => store.has(cid))
-    // Ignore a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
-    if (known?.length) await sealing.seal(known, options).catch(() => options.signal?.throwIfAborted())
+    // Only log a failure, as when the current key is missing. Holders then fetch the ciphertext as usual.
+    if (known?.length)
+      await sealing
+        .seal(known, options)
+        .catch(loggedUnlessAborted(this.deps.log, 'encrypt local blocks for a group', options.signal))
   }
 
   /**

@@ -5,6 +5,7 @@
 import * as quorumAdvice from '../../../advice/quorum.ts'
 import { abortable } from '../../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { logged } from '../../../base/failures.ts'
 import { eachOf } from '../../../base/parallel.ts'
 import { acceptPartial, type Concluded, mapRead, pagesBelow, requireConclusive } from '../../../core/inconclusive.ts'
 import { partitionOf } from '../../../core/keyspace.ts'
@@ -79,7 +80,9 @@ export class StrictOperations {
       onChosen?.()
       if (!chosen.isFinal) return { ...(await this.#publish(key, chosen, asked)), set: result }
       // If this fails, the next strict read publishes the value.
-      this.#publish(key, chosen, { ...asked, signal: undefined }).catch(() => {})
+      this.#publish(key, chosen, { ...asked, signal: undefined }).catch(
+        logged(this.#deps.log, 'publish a strict write'),
+      )
       return outcomeOf(chosen, result)
     }
     if (!isPublished) await this.#publish(key, chosen, { ...asked, level: undefined })

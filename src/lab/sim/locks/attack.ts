@@ -3,6 +3,7 @@
 // clock is, and must release the content afterwards.
 
 import type { CID } from 'multiformats/cid'
+import { missingBlock } from '../../../base/failures.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { buildManifest, noContents } from '../../../content/pins/groups/manifest.ts'
 import { withNotices } from '../../../content/pins/groups/record.ts'
@@ -122,7 +123,7 @@ async function readableIn(folders: readonly LockedFolder[]): Promise<Set<string>
     const waiting: CID[] = (await folder.snapshots()).map(({ snapshot }) => snapshot.top.unixfsRoot)
     for (const one of folder.states) waiting.push(...[(await folder.read(one))?.state.bucket?.names ?? []].flat())
     for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
-      const block = found.has(keyOfBlock(cid)) ? undefined : await folder.get(cid).catch(() => undefined)
+      const block = found.has(keyOfBlock(cid)) ? undefined : await folder.get(cid).catch(missingBlock)
       if (!block) continue
       found.add(keyOfBlock(cid))
       waiting.push(...linksOf(block))

@@ -1,5 +1,6 @@
 // Deliberate bugs, injected one at a time to verify that the checks detect them. Each replaces a dependency of the pins
 // component, or modifies a peer's components or open folders. Production code does neither.
+
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { Member } from '../../../core/member.ts'
 import type { FetchSession } from '../../../core/ports.ts'
@@ -10,6 +11,7 @@ import { stageAnswers, stagingProtocol } from '../../../folders/commits/staging.
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
 import type { State } from '../../../network/rights/state.ts'
 import type { Components, Ports } from '../../../peer/node/assemble.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import { overriding } from '../overriding.ts'
 
 type Spoil = NonNullable<Ports['spoil']>
@@ -89,7 +91,7 @@ const ofRights = {
     real.keys.current = async (folder) => {
       const key = await current(folder)
       const nameOf: typeof key.nameOf = (plain, digest) => {
-        Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(() => {})
+        Array.fromAsync(real.exchange.askConnected(plainCid(digest))).catch(mayFailUnderFaults)
         return key.nameOf(plain, digest)
       }
       return overriding(key, { nameOf })

@@ -12,6 +12,7 @@ import type { PeerId } from '../../../core/peer.ts'
 import { type ClusterComponents, openCluster, openMembership } from '../../../peer/node/cluster.ts'
 import type { StoredSecrets } from '../../../peer/node/stored-secrets.ts'
 import type { MachinePorts } from '../cluster.ts'
+import { mayFailUnderFaults } from '../expected-failure.ts'
 import type { MemberProgram } from '../traffic.ts'
 import { admissionWithBug, type RecordBug, rulesWithBug } from './injected-bugs.ts'
 import type { ClientWrite, Inspected, Program, Shown, Written } from './program.ts'
@@ -95,7 +96,7 @@ export function meetInviters({ network, clock, invitedBy }: MachinePorts): () =>
   let isStopped = false
   const meet = async () => {
     if (network.connected().length === 0)
-      for (const address of invitedBy.slice(0, invitersMax)) await network.connect(address).catch(() => {})
+      for (const address of invitedBy.slice(0, invitersMax)) await network.connect(address).catch(mayFailUnderFaults)
     if (!isStopped) clock.timer(meetEveryMs, () => void meet())
   }
   void meet()

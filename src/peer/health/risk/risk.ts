@@ -6,6 +6,7 @@ import type { Obstacle, RiskFinding, RiskFolder, RiskReport } from '../../../api
 import { type Abortable, withDeadline } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
+import { handledElsewhere } from '../../../base/failures.ts'
 import { groupPrefix, isOfPin, keysOfSet, type Pin, pinKey, pinPrefix, setOfKey } from '../../../content/pins/pin.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -95,7 +96,7 @@ export async function riskReport(
   const scans = [...(await localRisks(left.mounts)), ...own.flatMap((one) => scanRisk(one, left))]
   // Run this concurrently with the checks below, since both wait for members that do not answer.
   const facts = safety(check)
-  facts.catch(() => {})
+  facts.catch(handledElsewhere)
   const records = new RiskTally('records')
   const replaced = (!isStorage && (await online.folders?.conversions.replaced(check))) || []
   const named = isStorage ? none : await nameRisk(components, records, check, replaced)

@@ -78,6 +78,7 @@ export async function checkNewName(
 ): Promise<{ note?: string }> {
   requireFlag('yes', yes)
   if (yes) return {}
+  // If members cannot be reached, the check uses the folders that are known here.
   if (isEmptyDirectory) await catchUp(needOnline(), clock, signal).catch(() => signal?.throwIfAborted())
   const hidden = await hiddenFolders(needOnline(), name, { signal })
   if (hidden.length === 0) return {}
