@@ -3,6 +3,8 @@
 // machine than the records do.
 import type { CID } from 'multiformats/cid'
 import type { Clock } from '../base/clock.ts'
+import { logged } from '../base/failures.ts'
+import type { Log } from '../base/log.ts'
 import { limits } from './limits.ts'
 import type { PeerId } from './peer.ts'
 import type { PreparedRows, TableOperation, TransactionalTable } from './ports.ts'
@@ -83,9 +85,11 @@ function ringOf({ event, reason, holder }: CopyEvent): Ring {
 export class CopyLog {
   readonly #table: TransactionalTable
   readonly #clock: Clock
+  readonly #log: Log
   readonly #lastSequence = new Map<Ring, number>()
 
-  constructor(table: TransactionalTable, clock: Clock) {
+  constructor(table: TransactionalTable, clock: Clock, log: Log) {
+    this.#log = log
     this.#table = table
     this.#clock = clock
   }
@@ -115,9 +119,9 @@ export class CopyLog {
     return rings.flatMap((ring) => this.#read(ring)).sort((a, b) => b.atMs - a.atMs || b.sequence - a.sequence)
   }
 
-  /** Queues rows for the next commit. Errors are ignored, since a failure to log must not stop a repair. */
+  /** Queues rows for the next commit. Never throws, since a failure to log must not stop a repair. */
   #defer(rows: TableOperation[]): void {
-    if (rows.length > 0) this.#table.write(rows, { isDeferred: true }).catch(() => {})
+    if (rows.length > 0) this.#table.write(rows, { isDeferred: true }).catch(logged(this.#log, 'write the copy log'))
   }
 
   #rowOf(event: CopyEvent): { put: string; value: Uint8Array } {

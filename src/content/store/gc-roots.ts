@@ -7,6 +7,7 @@
 import { CID } from 'multiformats/cid'
 import type { Clock } from '../../base/clock.ts'
 import { readVarint, varintBytes } from '../../base/frames.ts'
+import type { Log } from '../../base/log.ts'
 import { CopyLog, releaseOf } from '../../core/copy-log.ts'
 import { type Guard, isPermitted, NamedRoots, type Reason, type RootEdit, type RootsChange } from '../../core/roots.ts'
 import type { Catalog } from './catalog.ts'
@@ -43,11 +44,11 @@ export class GcRoots extends NamedRoots {
   readonly #late = new Map<string, Root>()
   readonly #guards = new Set<Guard>()
 
-  constructor(deps: { catalog: Catalog; clock: Clock }) {
+  constructor(deps: { catalog: Catalog; clock: Clock; log: Log }) {
     super()
     this.#catalog = deps.catalog
     this.#clock = deps.clock
-    this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock)
+    this.log = new CopyLog(new CatalogTable(deps.catalog, 'copy-log'), deps.clock, deps.log)
   }
 
   /** Pins a CID, durably when this resolves. A lease must protect the blocks until then. */

@@ -156,7 +156,7 @@ export class Store implements BlockStore, Losses, HeldBytes, AsyncDisposable {
     this.aliases = new Aliases(this.table('aliases'), () => catalog.pause(), log)
     this.loose = new LooseBlocks(catalog, () => this.#oldestLease())
     this.#garbage = new GarbageEstimate(catalog)
-    this.pins = new GcRoots({ catalog, clock })
+    this.pins = new GcRoots({ catalog, clock, log })
     this.references = new StoreReferences({ catalog, clock, userFiles: deps.userFiles ?? diskUserFiles })
     this.readable = new ReadableBlocks({ store: this, catalog, references: this.references, memory: files.memory })
   }

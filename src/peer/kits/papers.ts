@@ -5,6 +5,7 @@
 import type { KitCreated } from '../../api/kits.ts'
 import type { RiskFinding } from '../../api/risk.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { logged } from '../../base/failures.ts'
 import { isWanted, pinOf, prefixOfSet } from '../../content/pins/pin.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { Inconclusive } from '../../core/inconclusive.ts'
@@ -38,12 +39,16 @@ const storedKey = (kit: string): string => `kit-stored/${kit}`
  * Records whether a folder's recovery key was shown. Never throws, because the key must be shown even if the record
  * cannot be written.
  */
-export async function noteKey({ components }: Peer, folder: string, isShown: boolean): Promise<void> {
-  await components.records.put(shownKey(folder, components.members.self), shownFlags.encode(isShown)).catch(() => {})
+export async function noteKey({ components, log }: Online, folder: string, isShown: boolean): Promise<void> {
+  await components.records
+    .put(shownKey(folder, components.members.self), shownFlags.encode(isShown))
+    .catch(logged(log, 'record that a recovery key was shown'))
 }
 
-export async function noteKit({ components }: Peer, kit: string, holders: KitCreated['holders']): Promise<void> {
-  await components.records.put(addressesKey(kit), addressLists.encode(holders)).catch(() => {})
+export async function noteKit({ components, log }: Online, kit: string, holders: KitCreated['holders']): Promise<void> {
+  await components.records
+    .put(addressesKey(kit), addressLists.encode(holders))
+    .catch(logged(log, 'record the state of a kit'))
 }
 
 export async function noteKitStored({ components }: Peer, kit: string, isStored: boolean): Promise<void> {

@@ -6,6 +6,7 @@ import type { MemberInfo, Rotated } from '../../api/cluster.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
 import { ringOf } from '../../content/placement/ring.ts'
 import { isSameMachineName } from '../../core/input/names.ts'
 import type { Member } from '../../core/member.ts'
@@ -224,7 +225,7 @@ export async function forgetMember(
 
 /** Replaces the secret and forgets the excluded machines. Throws CONFIG_INVALID in an open network, REQUEST_INVALID. */
 export async function rotateSecret(
-  { rotations, components, host, machines, folders }: Online,
+  { rotations, components, host, machines, folders, log }: Online,
   exclude: readonly string[],
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
@@ -238,9 +239,9 @@ export async function rotateSecret(
   for (const peer of excluded) if (members.member(peer) || ledger.standingOf(peer)) await members.forget(peer)
   const rotated = await rotations.rotate({ exclude: excluded }, { signal })
   if (excluded.length === 0) return rotated
-  // In a cluster without roles, this step ends the excluded machines' access to private folders. Ignore a failure,
+  // In a cluster without roles, this step ends the excluded machines' access to private folders. Only log a failure,
   // because the background worker tries again.
-  await folders?.private.step().catch(() => {})
+  await folders?.private.step().catch(logged(log, 'end the access of excluded machines', signal))
   return { ...rotated, ...affectedBy(components, excluded) }
 }
 

@@ -120,6 +120,7 @@ export interface OnlinePorts extends OnlineDeps {
 
 export interface Online extends AsyncDisposable {
   readonly host: OnlineHost
+  readonly log: CountingLog
   /** Undefined in an open network. */
   readonly rotations: Rotations | undefined
   /** Undefined in an open network and on a hub. */
@@ -220,6 +221,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   return {
     ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, knownHubs, loops },
     ...secrets,
+    log,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
       await changeParts({ host, hubs, components, machines, collecting }, config)
