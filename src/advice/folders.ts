@@ -7,6 +7,8 @@ export const seeStatus = `'${commands.folderStatus()}' says why`
 
 export const findUnknown = `'${commands.folderLs()}' lists the folders that this machine may read. For a private folder, run '${commands.folderGrant('NAME', 'MACHINE')}' on a machine that can write to it; for a removed folder, run '${commands.pinRestore('NAME')}'`
 
+export const awaitScan = `try again after '${commands.wait()}', or see '${commands.folderStatus()}'`
+
 export const seeList = `see '${commands.folderLs()}'`
 
 export const listOrOpen = `'${commands.folderLs()}' shows all folders, and '${commands.folderOpen('NAME')}' opens one`

@@ -1,5 +1,7 @@
 // Operations on the files of a folder, which need no local directory, and `places`, which browses the local disk.
+
 import { limits } from '../core/limits.ts'
+import { allowPartial, incomplete } from './listing.ts'
 import { operation, positional } from './operation.ts'
 import { bytes, count, flag, integer, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
 
@@ -78,6 +80,7 @@ export const fileOperations = {
     summary: 'List a folder or one of its subdirectories',
     allows: 'read',
     positional: positional<[name: string, file?: string]>({ ...byName.fields, file: optional(inFolder) }),
+    options: allowPartial,
     gives: 'many',
     result: entry,
   }),
@@ -102,6 +105,7 @@ export const fileOperations = {
       files: count('files in the directory and below'),
       size: count('total bytes of those files'),
       keepMs: count('how long deleted files are kept, milliseconds'),
+      incomplete,
       readOnly: optional(text('why the folder cannot be changed through this peer')),
       entries: list(entry),
     }),

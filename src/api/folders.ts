@@ -11,6 +11,7 @@ import { readOperations } from './folder-reads.ts'
 import { restoreOperation } from './folder-restore.ts'
 import { scheduleOptions, snapshotLabel, snapshotOperations, snapshotsStatus } from './folder-snapshots.ts'
 import { uploadOperations } from './folder-uploads.ts'
+import { allowPartial, incomplete } from './listing.ts'
 import { mount } from './mounts.ts'
 import { operation, positional } from './operation.ts'
 import { replication } from './pins.ts'
@@ -70,6 +71,7 @@ const listed = object({
   id: optional(
     text('ID of the folder, usable in place of its name; present if the folder is private or its name is ambiguous'),
   ),
+  incomplete,
   readOnly: optional(flag('a private folder that this machine can neither change nor grant access to')),
 })
 export type ListedFolder = TypeOf<typeof listed>
@@ -347,6 +349,7 @@ export const folderOperations = {
     path: 'folder/ls',
     summary: 'List shared folders',
     allows: 'read',
+    options: allowPartial,
     gives: 'many',
     result: listed,
   }),

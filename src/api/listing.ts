@@ -1,5 +1,7 @@
-// The option that all listings of the cluster share.
-import { flag, optional } from './schema.ts'
+// The declarations that listings share.
+import { flag, optional, text } from './schema.ts'
+
+export const incomplete = optional(text('why files may be missing, as during the first scan'))
 
 export const allowPartial = {
   partial: optional(

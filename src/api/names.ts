@@ -1,6 +1,8 @@
 // Operations on names: small values that the cluster replicates, and IPNS names, which everybody in the network can
 // resolve.
+
 import { byRef } from './content.ts'
+import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { count, either, flag, list, nullable, object, optional, quantity, type TypeOf, text, word } from './schema.ts'
 
@@ -53,7 +55,7 @@ const writing = {
   ifVersion: optional(text('write only if this is the current version; `none` requires that the name has no value')),
 }
 
-const allowStale = { r: optional(word(['one'], 'under a strict policy, answer without a majority')) }
+const allowStale = { r: optional(word(['one'], 'accept what the reachable members have, also under a strict policy')) }
 const policyFields = { prefix: text('name prefix; empty for all names'), policy: word(['strict', 'available']) }
 const policy = object(policyFields)
 export type NamePolicy = TypeOf<typeof policy>
@@ -89,7 +91,7 @@ export const nameOperations = {
     summary: 'List names that begin with a prefix',
     allows: 'read',
     positional: byPrefix,
-    options: allowStale,
+    options: { ...allowStale, ...allowPartial },
     gives: 'many',
     result: name,
   }),

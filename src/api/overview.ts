@@ -1,6 +1,8 @@
 // Operations that give an overview of a peer: recent activity, disk usage, search, risk, settings and the first-run
 // guide.
+
 import type { PeerId } from '../core/peer.ts'
+import { allowPartial } from './listing.ts'
 import { operation, positional } from './operation.ts'
 import { risk } from './risk.ts'
 import { count, flag, list, nullable, object, optional, type TypeOf, text, word } from './schema.ts'
@@ -77,6 +79,7 @@ export const overviewOperations = {
     allows: 'read',
     options: {
       most: optional(count('maximum number of events; default: 100', { minimum: 1, maximum: 1000 })),
+      ...allowPartial,
       verbose: optional(flag('also list the copies that this machine released, and the holders that it changed')),
     },
     gives: 'many',
@@ -89,7 +92,10 @@ export const overviewOperations = {
     positional: positional<[words: string]>({
       words: text('words that must all occur in the name or path, ignoring case'),
     }),
-    options: { most: optional(count('maximum number of results; default: 200', { minimum: 1, maximum: 10_000 })) },
+    options: {
+      most: optional(count('maximum number of results; default: 200', { minimum: 1, maximum: 10_000 })),
+      ...allowPartial,
+    },
     gives: 'many',
     result: match,
   }),

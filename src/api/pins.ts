@@ -1,7 +1,9 @@
 // Operations on pins and on the store. A pin is content that the cluster has been asked to keep. Garbage collection
 // eventually deletes the blocks that no pin, folder or running operation needs.
+
 import type { PeerId } from '../core/peer.ts'
 import { byRef, copiesReport, keeping } from './content.ts'
+import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation } from './operation.ts'
 import { count, flag, list, nullable, number, object, optional, record, type TypeOf, text, word } from './schema.ts'
 
@@ -171,6 +173,7 @@ export const pinOperations = {
     allows: 'read',
     gives: 'many',
     options: {
+      ...allowPartial,
       removed: optional(flag('instead of the current pins, list the removed and expired ones that can be restored')),
     },
     result: pin,

@@ -57,6 +57,16 @@ export function isUnanswered(error: unknown): boolean {
   return codeOf(error) === 'QUORUM_UNAVAILABLE' || codeOf(error) === 'PINS_UNREACHED'
 }
 
+/** Yields the items of a listing. If it ends because too few members answered, `onGap` gets that error. */
+export async function* untilGap<T>(items: AsyncIterable<T>, onGap: (error: unknown) => void): AsyncGenerator<T> {
+  try {
+    yield* items
+  } catch (error) {
+    if (!isUnanswered(error)) throw error
+    onGap(error)
+  }
+}
+
 /** Lists all pages of the records below a prefix. */
 export async function* pagesBelow<Page extends { next?: string | undefined }, Options extends { after?: string }>(
   records: { list(prefix: string, options?: Options): Promise<Concluded<Page>> },

@@ -6,6 +6,7 @@ import { CodedError } from '../base/errors.ts'
 export type FoldersErrorCode =
   | 'BUCKET_STATE'
   | 'FOLDER_EXISTS'
+  | 'FOLDER_INCOMPLETE'
   | 'FOLDER_INVALID'
   | 'FOLDER_PATH_UNKNOWN'
   | 'FOLDER_PAUSED'

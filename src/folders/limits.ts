@@ -3,7 +3,7 @@
 const MiB = 1024 ** 2
 
 export const folderLimits = {
-  /** How long a read of a folder that has nothing yet waits for its first scan. */
+  /** How long a read of a directory waits for the folder's first scan. */
   firstScanMs: 10_000,
   /** How long a restore waits for its files to be on this disk. */
   restoreWrittenMs: 5_000,

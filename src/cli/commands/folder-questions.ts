@@ -9,6 +9,7 @@ import type { HiddenFolder } from '../../api/folder-access.ts'
 import type { ListedFolder } from '../../api/folders.ts'
 import type { SetupChange } from '../../api/setup.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { withDownloadConsent } from '../../peer/operations/folders/downloads.ts'
 import { hiddenText, possibleNamesake } from '../../peer/operations/folders/hidden-text.ts'
@@ -77,7 +78,8 @@ export async function choosePrivate(
  */
 export async function offerGranted({ peer, output, signal }: OnPeer): Promise<SetupChange[]> {
   const changes: SetupChange[] = []
-  for (const folder of await Array.fromAsync(peer.folders.list({ signal }))) {
+  const listed = untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap)))
+  for (const folder of await Array.fromAsync(listed)) {
     if (!folder.private || folder.files !== null) continue
     const path = join(homedir(), basename(folder.name))
     // Never offer a dot directory: another machine chose the name, and programs execute files from such directories.

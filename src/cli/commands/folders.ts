@@ -5,11 +5,13 @@ import { basename, resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import type { FolderEntry } from '../../api/folder-files.ts'
 import type { FolderInfo, ListedFolder } from '../../api/folders.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { mountLine } from '../../peer/mounts/text.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { partialFlag, partialOf } from '../partial.ts'
 import { durationFlag } from '../typed-flags.ts'
 import { keyAdvice, readerLines, registerFolderAccess } from './folder-access.ts'
 import { checkLines, registerFolderChecks, sayExisting } from './folder-checks.ts'
@@ -192,17 +194,21 @@ const registerListings: Register = (folder) => {
     name: 'ls',
     args: '[name] [directory]',
     summary: 'list shared folders and their local paths, or the files in a folder',
+    flags: [partialFlag],
     examples: ['potluck folder ls', 'potluck folder ls photos 2026'],
-    action: onPeer(async ({ peer, output, signal }, [name, directory]) => {
+    action: onPeer(async ({ peer, output, signal }, [name, directory], flags) => {
+      const options = { ...partialOf(flags), signal }
       if (name !== undefined)
-        for await (const entry of peer.folders.files(name, directory, { signal }))
+        for await (const entry of peer.folders.files(name, directory, options))
           await output.result(entry, entryLine(entry))
       else {
-        const all = await Array.fromAsync(peer.folders.list({ signal }))
+        const gaps: unknown[] = []
+        const all = await Array.fromAsync(untilGap(peer.folders.list(options), (gap) => gaps.push(gap)))
         const byName = Map.groupBy(all, (one) => one.name)
         for (const one of all)
           await output.result(one, listedLine(one, { isAmbiguous: byName.get(one.name)!.length > 1 }))
         await sayHidden({ peer, output, signal })
+        if (gaps.length > 0) throw gaps[0]
       }
     }),
   })

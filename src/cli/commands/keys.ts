@@ -1,7 +1,9 @@
 // `potluck key`: access keys for S3, WebDAV, Kubo's RPC and the Pinning Service API.
+
 import * as commands from '../../advice/commands.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import { define, onPeer, type Register } from '../define.ts'
+import { partialFlag, partialOf } from '../partial.ts'
 
 export const registerKeys: Register = (parent) => {
   const key = parent.command('key').description('manage access keys, with which other programs use the cluster')
@@ -30,9 +32,10 @@ export const registerKeys: Register = (parent) => {
   define(key, {
     name: 'ls',
     summary: 'list the access keys of the cluster',
+    flags: [partialFlag],
     examples: ['potluck key ls'],
-    action: onPeer(async ({ peer, output, signal }) => {
-      for await (const one of peer.keys.list({ signal })) {
+    action: onPeer(async ({ peer, output, signal }, _args, flags) => {
+      for await (const one of peer.keys.list({ ...partialOf(flags), signal })) {
         const problem = one.problem ? `  (does not work here: ${one.problem})` : ''
         const line = `${one.name}  ${one.id}  ${scopeOf(one)}${one.device ? '  (paired device)' : ''}${problem}`
         const isMarked = one.countsAsAdmin && !one.admin && process.stdout.isTTY

@@ -10,6 +10,7 @@ import { limits } from '../../core/limits.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
+import { partialFlag, partialOf } from '../partial.ts'
 import { durationFlag } from '../typed-flags.ts'
 
 interface Flags {
@@ -25,7 +26,9 @@ const readFlags: [string, string][] = [
   ['--strict', 'linearizable read; without a majority the value is marked as possibly stale'],
 ]
 
-const staleFlags: [string, string][] = [['-r <level>', "'one': under a strict policy, answer without a majority"]]
+const staleFlags: [string, string][] = [
+  ['-r <level>', "'one': accept what the reachable members have, also under a strict policy"],
+]
 
 const writeFlags: [string, string][] = [
   ['-w <level>', 'durable copies to wait for: one, quorum, all or a number (default: one is enough)'],
@@ -43,15 +46,16 @@ export const registerNames: Register = (parent) => {
     name: 'ls',
     args: '[prefix]',
     summary: 'list names that begin with a prefix',
-    flags: staleFlags,
+    flags: [...staleFlags, partialFlag],
     examples: ['potluck name ls', 'potluck --json name ls team/'],
     action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
       let stale = 0
-      for await (const info of peer.names.list(prefix, { r: staleLevel(flags), signal })) {
+      for await (const info of peer.names.list(prefix, { r: staleLevel(flags), ...partialOf(flags), signal })) {
         if (info.stale) stale++
         await output.result(info, line(info))
       }
-      if (stale > 0) output.say(`${stale} of these values may be stale: they were read without a majority`)
+      if (stale > 0)
+        output.say(`${stale} of these values may be stale: they were read without a majority, and names may be missing`)
     }),
   })
   define(name, {

@@ -1,25 +1,28 @@
 // `potluck activity`, `search` and `space`: list recent events, search by name, and show disk usage over time.
+
 import type { Match, SpaceSample } from '../../api/overview.ts'
 import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { count, define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { partialFlag, partialOf } from '../partial.ts'
 
 export const registerOverview: Register = (parent) => {
   define(parent, {
     name: 'activity',
     summary:
       'list recent events for folders, pins and machines, newest first; --verbose adds released copies and changed holders, with the reasons',
-    flags: [['--most <count>', 'maximum number of events (default 100)']],
+    flags: [['--most <count>', 'maximum number of events (default 100)'], partialFlag],
     examples: [
       'potluck activity',
       'potluck activity --most 10',
       'potluck activity --verbose',
       'potluck --json activity | jq .text',
     ],
-    action: onPeer(async ({ peer, output, signal }, _args, { most }) => {
+    action: onPeer(async ({ peer, output, signal }, _args, { most, ...flags }) => {
       for await (const happening of peer.overview.activity({
         most: countOf(most),
+        ...partialOf(flags),
         ...(output.isVerbose && { verbose: true }),
         signal,
       })) {
@@ -32,11 +35,15 @@ export const registerOverview: Register = (parent) => {
     name: 'search',
     args: '<words...>',
     summary: 'search files, folders, names and pins by name, ignoring case and accents',
-    flags: [['--most <count>', 'maximum number of results (default 200)']],
+    flags: [['--most <count>', 'maximum number of results (default 200)'], partialFlag],
     examples: ['potluck search beach', 'potluck search 2026 invoice', 'potluck get "$(potluck search handbook.pdf)"'],
-    action: onPeer(async ({ peer, output, signal }, words, { most }) => {
+    action: onPeer(async ({ peer, output, signal }, words, { most, ...flags }) => {
       let found = 0
-      for await (const match of peer.overview.search(words.join(' '), { most: countOf(most), signal })) {
+      for await (const match of peer.overview.search(words.join(' '), {
+        most: countOf(most),
+        ...partialOf(flags),
+        signal,
+      })) {
         found++
         await output.result(match, matchLine(match), match.ref)
       }

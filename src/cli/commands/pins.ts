@@ -7,6 +7,7 @@ import { systemClock } from '../../base/clock.ts'
 import { formatSize } from '../../core/units.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { partialFlag, partialOf } from '../partial.ts'
 import { copiesText, keepFlags, keepOptions, pinLine, pinValue, removedLine, verbosePinLine } from '../pin-text.ts'
 
 export const registerPins: Register = (parent) => {
@@ -113,12 +114,12 @@ const registerRestoreAndList: Register = (pin) => {
     name: 'ls',
     summary:
       'list pins with date, origin and replica count (in a pipe: CID and label); without a running peer, local pins only',
-    flags: [['--removed', 'list removed and expired pins that can be restored']],
+    flags: [['--removed', 'list removed and expired pins that can be restored'], partialFlag],
     examples: ['potluck pin ls', 'potluck --verbose pin ls     with CIDs', 'potluck pin ls --removed'],
-    action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false }) => {
+    action: onReadingPeer('pin ls', async ({ peer, output, signal }, _, { removed = false, ...flags }) => {
       const line = removed === true ? removedLine : pinLine
       const shown = (pin: PinInfo) => (output.isVerbose ? verbosePinLine(pin) : line(pin, systemClock.nowMs()))
-      for await (const pinned of peer.pinList({ removed: removed === true, signal }))
+      for await (const pinned of peer.pinList({ removed: removed === true, ...partialOf(flags), signal }))
         await output.result(pinned, shown(pinned), output.isVerbose ? undefined : pinValue(pinned))
     }),
   })

@@ -32,6 +32,7 @@ interface Folder {
   readonly state: SharedState
   readonly activity?: Activity | undefined
   readonly disk: FolderDisk
+  readonly completeness: { readonly isFirstScan: boolean }
   readonly replication: {
     head(): Pick<Head, 'isWhole' | 'keeps' | 'grouped' | 'acceptsPushes'>
     readonly pushes: Pick<Pushes, 'delaysHead' | 'due' | 'checkpoint'>
@@ -146,7 +147,11 @@ export class HeadPublisher extends WakeableWorker {
     const on = disk.status()
     const { files, bytes, why } = on.missing
     const trouble = on.why ?? on.failure
-    const replica = { ...this.#folder.replication.head(), ...(on.state === 'scanning' && { isScanning: true }) }
+    const replica = {
+      ...this.#folder.replication.head(),
+      ...(on.state === 'scanning' && { isScanning: true }),
+      ...(this.#folder.completeness.isFirstScan && { isFirstScan: true }),
+    }
     if (this.#published === '' || this.#folder.needsDailyHead)
       this.#day = Math.floor(clock.nowMs() / times.folderForgetEveryMs)
     const facts = JSON.stringify([files, bytes, why, trouble, { ...replica, grouped: !replica.grouped }, this.#day])

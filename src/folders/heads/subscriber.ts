@@ -67,6 +67,8 @@ export class HeadSubscriber extends WakeableWorker {
   isOwnHeadWrong = false
   /** Set if the last listing was inconclusive, so that heads may be missing. */
   doubt: Error | undefined
+  /** True once a listing was conclusive. */
+  hasListedAll = false
   readonly #deps: Deps
   readonly #folder: Folder
   readonly #heads: Map<PeerId, Head>
@@ -80,6 +82,8 @@ export class HeadSubscriber extends WakeableWorker {
   readonly #unavailable = new Map<PeerId, string>()
   /** By former member, the monotonic time at which its state is looked for again. */
   readonly #formerDueMs = new Map<PeerId, number>()
+  /** The machines whose last merged state is from the middle of their first scan. */
+  readonly #partlyJoined = new Set<PeerId>()
   /** Merges in progress, by state. */
   readonly #joining = new Map<string, SharedWork<void>>()
   readonly #earlier: EarlierStates
@@ -115,9 +119,26 @@ export class HeadSubscriber extends WakeableWorker {
    */
   recordHead(peer: PeerId, head: Head | undefined, wake = this.wake): void {
     if (peer === this.#deps.membership.self) return
+    // A scan may end without a further change of the state.
+    if (head && !head.isFirstScan && this.#joined.get(peer) === `${head.grouped ?? head.root}`)
+      this.#partlyJoined.delete(peer)
     if (head) this.#heads.set(peer, head)
     else this.#heads.delete(peer)
     if (!this.#folder.options.isPaused) wake()
+  }
+
+  /** The head of a machine that is in its first scan, or whose later states have not been merged yet. */
+  get firstScanner(): Head | undefined {
+    return this.#folder.others.find(({ peer, root, grouped, isFirstScan }) => {
+      if (isFirstScan) return true
+      return this.#partlyJoined.has(peer) && this.#joined.get(peer) !== `${grouped ?? root}`
+    })
+  }
+
+  #noteJoined({ peer, root, isFirstScan }: Head): void {
+    this.#joined.set(peer, root.toString())
+    if (isFirstScan) this.#partlyJoined.add(peer)
+    else this.#partlyJoined.delete(peer)
   }
 
   refreshSoon(): void {
@@ -142,6 +163,7 @@ export class HeadSubscriber extends WakeableWorker {
       }
     }
     this.doubt = doubt
+    this.hasListedAll ||= doubt === undefined
 
     this.isOwnHeadWrong =
       !own?.root.equals(this.#folder.state.cid) || own.atMs > clock.nowMs() + times.folderClockSlackMs
@@ -190,11 +212,13 @@ export class HeadSubscriber extends WakeableWorker {
     }
     const heads = this.#headsInOrder()
     let hasFailed = false
-    for (const { peer, root } of heads) {
+    for (const head of heads) {
+      const { peer, root } = head
       const [text, isAway] = [root.toString(), this.#isAway(peer)]
       if (this.#joined.get(peer) === text || (isAway && state.cid && this.#unavailable.get(peer) === text)) continue
       const isJoined = await attempt(root, isAway)
-      ;(isJoined ? this.#joined : this.#unavailable).set(peer, text)
+      if (isJoined) this.#noteJoined(head)
+      else this.#unavailable.set(peer, text)
       hasFailed ||= !isJoined
     }
     const isMissed = ({ peer, root }: Head): boolean =>
@@ -208,6 +232,7 @@ export class HeadSubscriber extends WakeableWorker {
     const kept = await records.kept(this.#ids, { signal }).then(acceptPartial, () => [])
     for (const root of [...(await this.#heldStates(signal)), ...kept]) await attempt(root, true)
     if (!state.cid && heads.length + kept.length > 0) {
+      if (this.doubt) throw this.doubt
       const why = `no machine that has the file list of the folder '${options.name}' can be reached`
       throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
     }
@@ -308,14 +333,15 @@ export class HeadSubscriber extends WakeableWorker {
       this.#askedAtMs = clock.monotonicMs()
     }
     this.#failure = undefined
-    for (const { peer, root, machine } of this.#headsInOrder()) {
+    for (const head of this.#headsInOrder()) {
+      const { peer, root, machine } = head
       // Let the first scan begin now, instead of after the slow search for an offline machine's state.
       if (this.#isAway(peer) && this.#folder.state.cid) this.#folder.arrival.complete()
       if (this.#joined.get(peer) === root.toString()) continue
       if (clock.monotonicMs() < (this.#formerDueMs.get(peer) ?? 0) && this.#hasLeft(peer)) continue
       try {
         await this.#join(root, signal)
-        this.#joined.set(peer, root.toString())
+        this.#noteJoined(head)
       } catch (error) {
         signal.throwIfAborted()
         this.#failure = `the changes from ${machine} cannot be fetched now: ${sentenceOf(error)}`

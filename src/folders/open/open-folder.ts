@@ -41,6 +41,7 @@ import { isDiskWriter, Writers } from '../state/writers.ts'
 import type { DiskOptions, FolderDisk, FolderState } from '../types.ts'
 import { Retention, type RetentionDeps } from '../versions/retention.ts'
 import { Arrival, untilListed } from './arrival.ts'
+import { Completeness } from './completeness.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
 import { selectionKeeper } from './selection-keeper.ts'
 
@@ -81,6 +82,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly disk: FolderDisk
   readonly retention: Retention
   readonly arrival: Arrival
+  readonly completeness: Completeness
   readonly writers: Writers
   readonly replication: FolderReplication
   /** Snapshots and mass changes. */
@@ -101,6 +103,8 @@ export class OpenFolder implements AsyncDisposable {
   readonly #publisher: HeadPublisher
   /** All ids under which the folder has been shared. */
   readonly #ids = new Set<string>()
+  /** True if this machine created the folder or had its state when it was opened, so that reads of it are local. */
+  #isLocal = false
 
   private constructor(
     deps: OpenFolderDeps,
@@ -115,6 +119,7 @@ export class OpenFolder implements AsyncDisposable {
     this.disk = parts.disk
     this.arrival = parts.arrival
     this.writers = parts.writers
+    this.completeness = new Completeness(deps, this)
     this.retention = new Retention(deps, options)
     this.#heads = parts.heads
     this.#scope = parts.scope
@@ -173,6 +178,7 @@ export class OpenFolder implements AsyncDisposable {
     const parts = { state, disk, heads, arrival, writers, scope: scope.move() }
     folder = new OpenFolder(deps, options, parts)
     folder.isKnown = before?.isKnown
+    folder.#isLocal = isNew || state.cid !== undefined
     folder.follow([options.id, ...ids])
     if (isNew) await folder.#publishRules()
     if (!options.isView && deps.access !== 'none') folder.#start(activity)
@@ -206,6 +212,10 @@ export class OpenFolder implements AsyncDisposable {
   /** The latest heads of the other machines. */
   get others(): Head[] {
     return othersOf(this.#deps.membership, this.#heads.values())
+  }
+
+  get firstScanner(): Head | undefined {
+    return this.#subscriber.firstScanner
   }
 
   isAway(peer: PeerId): boolean {
@@ -257,7 +267,8 @@ export class OpenFolder implements AsyncDisposable {
 
   /**
    * Merges the newest reachable states. Does nothing if the folder is paused, if this machine has lost access to it, or
-   * if it has a directory (its workers then do the merging). Throws FOLDER_PAUSED if no state is reachable.
+   * if it has a directory (its workers then do the merging). Throws FOLDER_PAUSED if no state is reachable, and
+   * QUORUM_UNAVAILABLE if this machine has no state of its own and too few members answer to find the others'.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options
@@ -267,6 +278,10 @@ export class OpenFolder implements AsyncDisposable {
     const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
     if (closed) await this.state.join(closed, { signal })
     await this.#subscriber.catchUp(signal)
+
+    const { doubt, hasListedAll } = this.#subscriber
+    const hasOwnState = isView ? closed !== undefined : this.#isLocal || hasListedAll
+    if (doubt && !hasOwnState) throw doubt
   }
 
   /** Machines whose first file list has not arrived yet. */
@@ -351,7 +366,10 @@ export class OpenFolder implements AsyncDisposable {
    * Wakes the publisher after each step of a disk worker: the head includes the disk's status, which is seldom polled.
    */
   #reporting(worker: Worker): Worker {
-    const report = (): void => this.#publisher.wake()
+    const report = (): void => {
+      this.#publisher.wake()
+      this.completeness.wake()
+    }
     return { ...worker, step: (signal) => worker.step(signal).finally(report) }
   }
 
@@ -364,7 +382,8 @@ export class OpenFolder implements AsyncDisposable {
     const ofDisk = this.disk.workers.map((worker) =>
       this.#reporting(path === undefined ? worker : this.arrival.delaying(worker)),
     )
-    const active = isPaused ? [] : [...this.replication.workers, ...this.kept.workers, ...repairing]
+    const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
+    const active = isPaused ? [] : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...repairing]
     runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, [this.#subscriber, this.#publisher, ...active])
     if (!isPaused)
       runWorkers(this.#scope, { ...this.#deps, activity: path === undefined ? this.activity : diskActivity }, ofDisk)

@@ -3,17 +3,17 @@
 
 import type { CID } from 'multiformats/cid'
 import * as folderAdvice from '../../advice/folders.ts'
-import { type Abortable, withDeadline } from '../../base/abort.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import { Turns, TurnsByKey } from '../../base/turns.ts'
 import { runWorkers, WorkerLoop } from '../../base/worker.ts'
-import { acceptPartial, type Concluded } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, isUnanswered } from '../../core/inconclusive.ts'
 import type { TableOperation } from '../../core/ports.ts'
 import { type Relocation, setRelocation } from '../disk/index/closed-index.ts'
 import { FoldersError, unknownFolder } from '../errors.ts'
-import { folderLimits } from '../limits.ts'
 import { includes } from '../map/join.ts'
 import type { State } from '../map/types.ts'
+import { firstScanKey } from '../open/completeness.ts'
 import { OpenFolder } from '../open/open-folder.ts'
 import { SpaceWatch } from '../space/watch.ts'
 import { MapRepair } from '../state/map-repair.ts'
@@ -41,6 +41,11 @@ import type { RetentionSetting } from './records.ts'
 import { type EndOptions, FolderTrash } from './trash.ts'
 import { UnopenedFolders } from './unopened.ts'
 import { type FolderHandle, FolderViews, type ViewOptions } from './views.ts'
+
+interface TopOptions extends Abortable {
+  /** The path that the caller will read. During the first scan, only the path of a file is accepted. */
+  path?: readonly string[]
+}
 
 export class Folders implements AsyncDisposable {
   readonly ended: FolderTrash
@@ -183,36 +188,42 @@ export class Folders implements AsyncDisposable {
     })
   }
 
-  /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws FOLDER_PAUSED. */
-  async unixfsRoot(name: string, options: Abortable = {}): Promise<CID | undefined> {
+  /** The UnixFS directory of a folder as it is now, open here or not; undefined if there is none. Throws as `top` does. */
+  async unixfsRoot(name: string, options: TopOptions = {}): Promise<CID | undefined> {
     const open = this.get(name)
     if (open && open.options.path === undefined && !open.state.cid) {
-      await open.catchUp(options.signal ?? new AbortController().signal)
+      const { signal = new AbortController().signal, path } = options
+      await open.catchUp(signal)
+      await open.completeness.require(signal, path)
       // The folder was created, but nothing has been written to it yet.
       if (!open.state.cid) return await storeEmptyDirectory(this.#deps.store, options)
     }
     return (await this.top(name, options))?.unixfsRoot
   }
 
-  /** Like `unixfsRoot`, but returns the top directory of the map. */
-  async top(name: string, { signal = new AbortController().signal }: Abortable = {}): Promise<State['top']> {
-    const { clock, records } = this.#deps
+  /** Like `unixfsRoot`, for the top of the map. Throws FOLDER_PAUSED, FOLDER_INCOMPLETE and QUORUM_UNAVAILABLE. */
+  async top(name: string, { path, signal = new AbortController().signal }: TopOptions = {}): Promise<State['top']> {
     const open = this.get(name)
-    // Right after `folder share`, wait for the first scan, which takes only moments for a small folder.
-    if (open?.arrival.isComplete && !open.state.state.top && open.disk.status().state === 'scanning') {
-      const scan = (signal: AbortSignal): Promise<void> => open.disk.scan({ signal })
-      // The scan goes on in the background, and its failures show in the folder's status.
-      await withDeadline(clock, folderLimits.firstScanMs, 'reading the folder', scan, { signal }).catch(() => {})
-    }
-    const known = open ? undefined : await records.get(name, { signal })
+    const known = open ? undefined : await this.#deps.records.get(name, { signal })
     if (!open && (!known || known.isEnded)) return undefined
-    const [first, ...others] = known ? await publishedStates(this.#deps, known.ids, { signal }) : []
+
+    const published = known && (await publishedStates(this.#deps, known.ids, { signal }))
+    const [first, ...others] = published?.states ?? []
     let top = first?.top
+
     // Concurrent states that no machine has merged yet are merged here.
-    if (open || (first && !others.every((other) => includes(first, other)))) {
-      using handle = await this.read(name, signal).catch(() => void signal.throwIfAborted())
+    const areConcurrent = first !== undefined && !others.every((other) => includes(first, other))
+    if (open || areConcurrent || published?.isFirstScan) {
+      using handle = await this.read(name, signal).catch((error: unknown) => {
+        if (signal.aborted || isUnanswered(error) || published?.isFirstScan) throw error
+        // If the states cannot be merged, the newest of them is still a whole state of the folder.
+        return undefined
+      })
+      const doubt = await handle?.folder.completeness.doubt(signal, path)
       top = handle?.folder.state.state.top ?? top
+      if (top && doubt) throw doubt
     }
+
     if (top) return top
     const why = `no files of the folder '${name}' are known yet: it is empty, its first scan is still running, or its machines are offline`
     throw new FoldersError('FOLDER_PAUSED', why, { retryable: true })
@@ -327,6 +338,7 @@ export class Folders implements AsyncDisposable {
         await table.write([
           deleteOpenRow(closing.name),
           { delete: retentionKey(id) },
+          { delete: firstScanKey(id) },
           putClosedRow(this.#deps.clock, closing, hasEnded),
         ])
         this.#closed.checkSoon()
@@ -387,7 +399,8 @@ export class Folders implements AsyncDisposable {
     const one = { ...given, name, writer: newWriter(machine(), random), author: undefined, skipsSystemFiles: true }
     if (await isStateLost(this.#deps, one.id)) await dropState(this.#deps.store.pins, one.id, { kind: 'damaged' })
     // Write the row first, so that even the earliest changes are found after a crash.
-    await table.write([putOpenRow(one), deleteClosedRow(one.id)])
+    const firstScan = isNew && one.path !== undefined ? [{ put: firstScanKey(one.id), value: Uint8Array.of(1) }] : []
+    await table.write([putOpenRow(one), deleteClosedRow(one.id), ...firstScan])
     try {
       const folder = await OpenFolder.open(this.#deps, one, ids, { isNew })
       folder.isKnown = true

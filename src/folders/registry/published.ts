@@ -38,12 +38,20 @@ export async function storeEmptyDirectory(store: BlockStore, options: Abortable)
  * Fetches the states that the heads name, or else the states that members keep. Unreachable states are left out. The
  * state with the most writes comes first. Throws QUORUM_UNAVAILABLE.
  */
-export async function publishedStates(deps: Deps, ids: readonly string[], options: Abortable): Promise<State[]> {
+export async function publishedStates(
+  deps: Deps,
+  ids: readonly string[],
+  options: Abortable,
+): Promise<{ states: State[]; isFirstScan: boolean }> {
   const { records, membership } = deps
   const heads = (await Promise.all(ids.map((id) => records.heads(id, options)))).flatMap(requireConclusive)
   const roots = mergeable(heads).map(({ root }) => root)
   const states = await readStates(deps, roots, { ...options, hints: peersOf(membership, heads) })
-  return states[0]?.top ? states : await readStates(deps, requireConclusive(await records.kept(ids, options)), options)
+  const isFirstScan = heads.some((head) => head.isFirstScan)
+  if (states[0]?.top) return { states, isFirstScan }
+
+  const kept = requireConclusive(await records.kept(ids, options))
+  return { states: await readStates(deps, kept, options), isFirstScan }
 }
 
 async function readStates(

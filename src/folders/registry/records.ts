@@ -53,6 +53,8 @@ const headShape = map('head', {
   keeps: maybe(word<Keeps>('kind of copy', ['all', 'files', 'nothing'])),
   /** The machine is still scanning its directory for the first time since it started, so more changes may follow. */
   isScanning: maybe(flag),
+  /** The machine has shared the folder, and its state does not have all files of the directory yet. */
+  isFirstScan: maybe(flag),
   acceptsPushes: maybe(flag),
   // The remaining fields are set only for private folders.
   grouped: maybe(cid('CID')),
@@ -105,6 +107,7 @@ export interface Head {
    */
   keeps?: Keeps | undefined
   isScanning?: boolean | undefined
+  isFirstScan?: boolean | undefined
   /**
    * Whether small edits may be sent directly to the machine. Absent before potluck 0.4.0; while a machine that old has
    * the folder open, the others must not delay their heads.

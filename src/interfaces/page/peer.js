@@ -62,6 +62,18 @@ export async function ask(operation, args = {}, { signal } = {}) {
   return await response.json()
 }
 
+const gapCodes = ['QUORUM_UNAVAILABLE', 'PINS_UNREACHED', 'FOLDER_INCOMPLETE']
+
+/** Like `ask`, for a listing. If it is incomplete, this returns the entries that were found, and shows the reason. */
+export async function askList(operation, args = {}, { signal } = {}) {
+  const found = []
+  await follow(operation, args, { signal, onResult: (one) => found.push(one) }).catch((error) => {
+    if (found.length === 0 || !gapCodes.includes(error.code)) throw error
+    sayWrong(error)
+  })
+  return found
+}
+
 /** Downloads at most the first `most` bytes of the file at the URL `address`. */
 export async function load(address, { most, signal }) {
   const response = await send(address, { method: 'GET', headers: { range: `bytes=0-${most - 1}` }, signal })

@@ -65,11 +65,12 @@ export class DavCall {
     return isOnServer(url, [this.header('host'), this.header('x-forwarded-host')]) ? parsePath(url) : undefined
   }
 
-  /** Throws as `ServedFolders.open` does. */
+  /** Throws as `ServedFolders.open` does, and FOLDER_INCOMPLETE. */
   async locate(use: Use, path: Path = this.path): Promise<Resource> {
     const folder = await this.services.served.open(this.grant, folderOf(path), use, { signal: this.signal })
     if (folder.isPrivate) this.response.setHeader('cache-control', 'no-store')
     if (use === 'write') requireOutsideRules(path.slice(1))
+    else await folder.completeness.require(this.signal, path.slice(1))
     return await resourceIn(folder, path.slice(1))
   }
 

@@ -47,7 +47,9 @@ export class BucketReads {
   }
 
   head: Bucket['head'] = async (key, versionId) => {
-    const versions = await KeyVersions.of(this.nodes, await this.#sync(), key)
+    await this.#sync()
+    await this.folder.completeness.require(this.signal, key.split('/'))
+    const versions = await KeyVersions.of(this.nodes, this.folder.state.state, key)
     const found = await versions.find(versionId)
     if (found || versions.settings.versioning) return found && infoOf(found)
     return versionsIn(key, versions.place.row).find((one) => one.versionId === versionId)
@@ -123,6 +125,7 @@ export class BucketReads {
 
   async #updateIndex(): Promise<void> {
     await this.#sync()
+    await this.folder.completeness.require(this.signal)
     if (!this.#index.isCurrent) await this.#index.update({ signal: this.signal })
   }
 }

@@ -42,7 +42,7 @@ const filtered: Readonly<Record<string, { args: readonly string[]; run: Handler 
   status: { args: [], run: status },
   events: { args: ['since'], run: events },
   search: { args: ['words', 'most'], run: search },
-  'folder/ls': { args: [], run: list },
+  'folder/ls': { args: ['partial'], run: list },
   'folder/status': { args: ['name'], run: statuses },
 }
 
@@ -148,8 +148,11 @@ async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | '
   yield { name: peer.settings.name, version }
 }
 
-async function* list({ peer, grant, signal }: Access): AsyncGenerator<ListedFolder> {
-  for await (const { name, id, files, size, private: isPrivate } of peer.folders.list({ signal }))
+async function* list({ peer, grant, signal }: Access, { partial }: Args): AsyncGenerator<ListedFolder> {
+  for await (const { name, id, files, size, private: isPrivate } of peer.folders.list({
+    partial: partial === true,
+    signal,
+  }))
     if (covers(grant, isPrivate ? id! : name)) yield { name, path: null, files, size, private: isPrivate }
 }
 

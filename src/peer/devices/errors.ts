@@ -34,6 +34,7 @@ const unavailable = 'this content is on other machines, which cannot be reached 
 const replacements: Partial<Record<AnyErrorCode, string>> = {
   DISK_FULL: full,
   STORE_FULL: full,
+  FOLDER_INCOMPLETE: 'this folder does not list all its files yet; try again later',
   FOLDER_PAUSED: 'this folder is paused or not available now; its page on the machine that runs potluck says why',
   FOLDER_UNKNOWN: 'this folder no longer exists',
   NO_PROVIDERS: unavailable,

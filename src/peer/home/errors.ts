@@ -210,6 +210,7 @@ const meanings: Record<AnyErrorCode, Row> = {
 
   BUCKET_STATE: [failed, 409],
   FOLDER_EXISTS: [failed, 409],
+  FOLDER_INCOMPLETE: [unavailable, 503],
   FOLDER_INVALID: [failed, 422],
   FOLDER_PATH_UNKNOWN: [notFound, 404],
   FOLDER_PAUSED: [failed, 503],

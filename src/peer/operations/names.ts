@@ -48,7 +48,9 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
     remove: (name, options = {}) =>
       operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
     list: (prefix = '', options = {}) =>
-      operations.stream(options, (signal) => needNames().list(prefix, { r: options.r, signal })),
+      operations.stream(options, (signal) =>
+        needNames().list(prefix, { r: options.r, partial: options.partial || undefined, signal }),
+      ),
     watch: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => {
         needNames()

@@ -4,7 +4,7 @@
 import * as commands from '../../advice/commands.ts'
 import type { Peer } from '../../api/operations.ts'
 import type { PinInfo } from '../../api/pins.ts'
-import { acceptPartial, requireConclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
 import type { Ended } from '../../folders/registry/records.ts'
@@ -39,14 +39,16 @@ export function peerTrash({
         if (!force && components) await requireUnnamed(components, cid, { signal })
         return await unpinContent(pinning(), cid, { now, signal })
       }),
-    pinList: ({ removed, ...options } = {}) =>
+    pinList: ({ removed, partial, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         const endings = (removed && (await folders()?.list({ signal }))) || []
         const ended = acceptPartial(endings)
         for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
         const states = new Set(ended.flatMap(({ states }) => states))
-        for await (const pin of listPins(pinning(), { removed, signal })) if (!states.has(pin.cid)) yield pin
-        requireConclusive(endings)
+        const gaps: unknown[] = endings instanceof Inconclusive ? [endings.error] : []
+        const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => gaps.push(gap))
+        for await (const pin of pins) if (!states.has(pin.cid)) yield pin
+        if (gaps.length > 0 && !partial) throw gaps.at(-1)
       }),
     pinRestore: (ref, options = {}) =>
       operations.run(options, async (signal) => {

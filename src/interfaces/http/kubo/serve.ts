@@ -24,6 +24,8 @@ const statuses: Record<string, number> = {
   ACCESS_DENIED: 403,
   ROLE_REFUSED: 403,
   LOGINS_LIMITED: 429,
+  PINS_UNREACHED: 503,
+  QUORUM_UNAVAILABLE: 503,
 }
 
 const jsonLines = { 'content-type': 'application/json', 'x-chunked-output': '1' }

@@ -14,8 +14,9 @@ export function useOtherFolders() {
   const [known, setKnown] = useState(/** @type {ListedFolder[] | undefined} */ (undefined))
   const now = useNow(pollMs)
   useEffect(() => {
-    // Errors are ignored: `Frame` already shows a banner while the peer is unreachable.
-    ask('folder/ls').then(setKnown, () => {})
+    // Errors are ignored: `Frame` already shows a banner while the peer is unreachable. The verdict says when
+    // too few machines answer to know all content.
+    ask('folder/ls', { partial: true }).then(setKnown, () => {})
   }, [open?.length, now])
   return known
     ?.map((one) => ({ ...one, hasNamesake: known.some((other) => other !== one && other.name === one.name) }))

@@ -7,7 +7,7 @@ import { useLive, useNow } from '../live.js'
 import { Icon } from '../parts/icon.js'
 import { useNewest } from '../parts/newest.js'
 import { sayWrong } from '../parts/notice.js'
-import { ask } from '../peer.js'
+import { askList } from '../peer.js'
 import { to } from '../place.js'
 import { dayText, timeText } from '../words.js'
 
@@ -21,7 +21,7 @@ export function Activity() {
   const [count, want] = useState(atFirst)
   const [all, receiver] = useNewest()
   useEffect(() => {
-    ask('activity', { most: count }).then(receiver(), sayWrong)
+    askList('activity', { most: count }).then(receiver(), sayWrong)
   }, [now, mark, count])
   if (!all) return html`<p class="quiet" role="status">Loading the activity …</p>`
   const days = groupBy(all, ({ at }) => dayText(at, now))

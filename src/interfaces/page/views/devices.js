@@ -6,7 +6,7 @@ import { Act } from '../parts/act.js'
 import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { say } from '../parts/notice.js'
-import { ask } from '../peer.js'
+import { ask, askList } from '../peer.js'
 import { dateText, sentence } from '../words.js'
 import { CreateKey, PairDevice, scopeText } from './key-dialogs.js'
 
@@ -18,7 +18,7 @@ export function Devices() {
   // No event reports a new key, so poll. Poll faster while the user waits for a device to pair.
   const now = useNow(dialog === 'pair' ? 1_000 : 10_000)
   const load = () =>
-    ask('key/ls').then(
+    askList('key/ls').then(
       (keys) => set({ keys }),
       (failure) => set((last) => ({ ...last, failure })),
     )

@@ -75,6 +75,7 @@ function Directory({ name, path, query, folder }) {
       <${Facts} name=${name} path=${path} folder=${folder} listing=${listing} query=${query} />
       ${folder?.massChanges?.map((change) => html`<${MassChange} key=${change.snapshot} name=${name} change=${change} isReadOnly=${isReadOnly} />`)}
       <${Obstacle} folder=${folder} readOnly=${listing?.readOnly} />
+      ${listing?.incomplete && html`<p class="banner"><${Message} text=${listing.incomplete} /></p>`}
       ${isOwnTop && html`<${Mounts} name=${name} />`}
       ${folder?.converting && html`<${Converting} converting=${folder.converting} />`}
       ${folder?.shortage && html`<p class="banner care">${sentence(folder.shortage.why)} <${Message} text=${folder.shortage.mend} /></p>`}
@@ -98,8 +99,8 @@ function Directory({ name, path, query, folder }) {
 const noEntries = { entries: [], total: 0 }
 
 /** A key that changes with the folder's contents or writability, so that the listing is refreshed. */
-const markOf = ({ cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
-  [cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
+const markOf = ({ state, cid, files, size, changes: [last], conflicts, paused, keepMs }) =>
+  [state, cid, files, size, last?.at, last?.path, conflicts.length, paused, keepMs].join(' ')
 
 /**
  * The summary line below the heading. It has a state badge even while the folder is not open. Otherwise the first edit,

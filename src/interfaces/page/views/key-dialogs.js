@@ -8,7 +8,7 @@ import { Dialog } from '../parts/dialog.js'
 import { Icon } from '../parts/icon.js'
 import { sayWrong } from '../parts/notice.js'
 import { QrCode } from '../parts/qr.js'
-import { ask } from '../peer.js'
+import { ask, askList } from '../peer.js'
 import { to } from '../place.js'
 import { compareNames, timeText } from '../words.js'
 
@@ -35,7 +35,7 @@ function KeyForm({ name: suggested = '', offersAll, action, onSubmit, children }
   const [isAll, setAll] = useState(false)
   const [readOnly, setReadOnly] = useState(false)
   const [isAppending, setAppending] = useState(false)
-  useEffect(() => void ask('folder/ls').then(setKnown, sayWrong), [])
+  useEffect(() => void askList('folder/ls').then(setKnown, sayWrong), [])
   if (!known) return html`<p class="quiet" role="status">Loading folders …</p>`
   if (known.length === 0 && !offersAll)
     return html`<p>There is no folder for a phone to use yet. <a href=${to('folders')}>Add a folder</a> first.</p>`

@@ -6,7 +6,7 @@ import { after } from '../clock.js'
 import { kindOf } from '../content.js'
 import { Icon } from '../parts/icon.js'
 import { sayWrong } from '../parts/notice.js'
-import { ask } from '../peer.js'
+import { askList } from '../peer.js'
 import { placeOf, to } from '../place.js'
 import { sizeText } from '../words.js'
 
@@ -27,7 +27,7 @@ export function Search({ query }) {
       // Do not overwrite the address if the user has navigated away. This view stays mounted for a moment after that.
       if (placeOf(location.hash).names[0] !== 'search') return
       history.replaceState(null, '', `${to('search')}?${new URLSearchParams({ for: wanted })}`)
-      ask('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))
+      askList('search', { words: wanted, most }, { signal }).then(set, (error) => signal.aborted || sayWrong(error))
     })
     return () => {
       cancel()

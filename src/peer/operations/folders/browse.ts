@@ -38,8 +38,10 @@ export function folderBrowse(
       using handle = await needFolders().read(name, signal)
       const { folder } = handle
       const names = pathOf(file)
+      const incomplete = await folder.completeness.why(signal)
       const at = names.length > 0 ? await folder.state.nodes.shownAt(folder.state.state.top, names) : undefined
-      if (names.length > 0 && !at) throw unknownPath(file)
+      if (names.length > 0 && !at)
+        throw incomplete ? new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }) : unknownPath(file)
       if (at && at.item.type !== 'folder')
         throw new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
       const { entries, version: content } = await listings.at(folder, names)
@@ -58,6 +60,7 @@ export function folderBrowse(
         size: sorted.reduce((sum, entry) => sum + entry.size, 0),
         keepMs: folder.retention.keepMs,
         ...(readOnly !== undefined && { readOnly }),
+        ...(incomplete && { incomplete }),
         entries: sorted.slice(start, offset + limit).map((entry) => ({ ...entry })),
       }
     })

@@ -57,6 +57,7 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     files: (name, file, options = {}) =>
       operations.stream(options, async function* (signal) {
         using handle = await needFolders().read(name, signal)
+        const doubt = options.partial ? undefined : await handle.folder.completeness.doubt(signal, pathOf(file))
         const { nodes, state } = handle.folder.state
         const names = pathOf(file)
         const at = names.length > 0 ? await nodes.shownAt(state.top, names) : undefined
@@ -64,9 +65,12 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
         const found =
           at && !at.below ? (at.item.type === 'folder' ? [] : undefined) : await listShown(nodes, state.top, names)
         if (!found)
-          throw at ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`) : unknownPath(file)
+          throw at
+            ? new FoldersError('FOLDER_PATH_UNKNOWN', `'${file}' is a file, not a directory`)
+            : (doubt ?? unknownPath(file))
         // Convert the entries one at a time: converting 100,000 at once would block the event loop.
         for (const shown of found) if (!isMarkerIn(names, shown)) yield entryOf(shown)
+        if (doubt) throw doubt
       }),
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),

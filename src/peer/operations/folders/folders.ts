@@ -272,7 +272,7 @@ export async function attributesOfRef(
 ): Promise<WriteOptions['attributesAt']> {
   const names = ref.replace(/\/+$/, '').split('/')
   const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
-  const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { signal }) : undefined
+  const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { path, signal }) : undefined
   return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
 }
 
@@ -305,7 +305,7 @@ const privateIdIn = (ids: readonly string[]): string | undefined => ids.find(isP
 
 async function* listFolders(
   folders: AllFolders,
-  { partial, signal }: Abortable & { partial?: boolean | undefined },
+  { partial, signal }: { partial?: boolean | undefined; signal: AbortSignal },
 ): AsyncGenerator<ListedFolder> {
   const open = new Set(folders.all())
   const all: { name: string; ids: readonly string[]; folder: OpenFolder | undefined }[] = []
@@ -320,11 +320,13 @@ async function* listFolders(
   const byName = Map.groupBy(all, ({ name }) => name)
   for (const { name, ids, folder } of all) {
     const [top, id] = [folder?.state.state.top, privateIdIn(ids)]
+    const incomplete = await folder?.completeness.why(signal)
     yield {
       name,
       path: folder?.options.path ?? null,
       files: folder ? (top?.files ?? 0) : null,
       size: folder ? (top?.bytes ?? 0) : null,
+      ...(incomplete && { incomplete }),
       ...(id === undefined ? byName.get(name)!.length > 1 && { id: typedIdOf(ids[0]!) } : { private: true, id }),
       ...(folders.private.all().some((one) => one.id === id && one.access !== 'write') && { readOnly: true }),
     }

@@ -84,6 +84,7 @@ export async function locate(
   const isKnown = async (folder: OpenFolder) => cid !== undefined && (await versionOf(folder, names, cid)) !== undefined
   using handle = await folders.read(name, signal, { isKnown })
   const { folder } = handle
+  if (cid === undefined) await folder.completeness.require(signal, names)
   const found = cid === undefined ? await currentOf(folder, names) : await versionOf(folder, names, cid)
   if (!found) {
     const why = cid === undefined ? `there is no '${file}' in the folder now` : `'${file}' has no such version`

@@ -7,11 +7,12 @@ import type { PinInfo } from '../../../api/pins.ts'
 import type { RiskReport } from '../../../api/risk.ts'
 import type { Abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
-import { codeOf } from '../../../base/errors.ts'
 import { type StepResult, type Worker, whileActive } from '../../../base/worker.ts'
 import { blockSpace } from '../../../content/store/disk-space.ts'
 import type { Store } from '../../../content/store/open.ts'
+import { untilGap } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { FoldersError } from '../../../folders/errors.ts'
 import { changesIn } from '../../../folders/map/history.ts'
 import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
 import { zoneNamed } from '../../health/risk/subject.ts'
@@ -103,10 +104,17 @@ export class Overview implements PeerOverview, Worker {
     })
 
   activity: PeerOverview['activity'] = ({ most = 100, verbose = false, ...options } = {}) =>
-    this.#deps.operations.stream(options, (signal) => this.#happened(most, verbose, signal))
+    this.#deps.operations.stream(options, (signal) =>
+      failingAtEnd(options, (onGap) => this.#happened({ most, isVerbose: verbose, onGap, signal })),
+    )
 
   search: PeerOverview['search'] = (words, { most = 200, ...options } = {}) =>
-    this.#deps.operations.stream(options, (signal) => first(most, this.#matches(finder(words), signal)))
+    this.#deps.operations.stream(options, (signal) =>
+      first(
+        most,
+        failingAtEnd(options, (onGap) => this.#matches(finder(words), { onGap, signal })),
+      ),
+    )
 
   space: PeerOverview['space'] = (options = {}) => {
     const [log, sample] = [this.#space, () => this.#sample()]
@@ -159,7 +167,12 @@ export class Overview implements PeerOverview, Worker {
     return { atMs: Math.max(0, Math.round(clock.nowMs())), usedBytes: store.stats().bytes, freeBytes }
   }
 
-  async *#happened(most: number, isVerbose: boolean, signal: AbortSignal): AsyncGenerator<Happening> {
+  async *#happened({
+    most,
+    isVerbose,
+    onGap,
+    signal,
+  }: Gathering & { most: number; isVerbose: boolean }): AsyncGenerator<Happening> {
     const online = this.#deps.online()
     const nameOf = (peer: PeerId) => online?.machines.names.get(peer) ?? peer
     const ofCopies = (subjectOf: (id: string) => Subject): Happening[] =>
@@ -175,13 +188,13 @@ export class Overview implements PeerOverview, Worker {
     const isOther = ({ label }: PinInfo) => !folders.has(label ?? '')
     const kept: Kept[] = []
     const labeled: Pick<PinInfo, 'cid' | 'label'>[] = []
-    for await (const pin of this.#pins({ signal })) {
+    for await (const pin of untilGap(this.#deps.pins({ signal }), onGap)) {
       const one = isOther(pin) && keptOf(pin)
       if (one) kept.push(one)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
     }
     all.push(...pinAddedEntries(kept, nameOf))
-    for await (const pin of this.#pins({ signal, removed: true })) {
+    for await (const pin of untilGap(this.#deps.pins({ signal, removed: true }), onGap)) {
       const one = isOther(pin) && pinRemovedEntry(pin)
       if (one) all.push(one)
       if (isVerbose) labeled.push({ cid: pin.cid, label: pin.label })
@@ -190,30 +203,42 @@ export class Overview implements PeerOverview, Worker {
     yield* all.sort((a, b) => (a.at < b.at ? 1 : a.at > b.at ? -1 : 0)).slice(0, most)
   }
 
-  async *#matches(matches: (text: string) => boolean, signal: AbortSignal): AsyncGenerator<Match> {
+  async *#matches(matches: (text: string) => boolean, { onGap, signal }: Gathering): AsyncGenerator<Match> {
     const online = this.#deps.online()
-    for (const { options, state } of online?.folders?.all() ?? []) {
+    for (const { options, state, completeness } of online?.folders?.all() ?? []) {
       const { name } = options
+      const incomplete = await completeness.why(signal)
+      if (incomplete) onGap(new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }))
       const root = state.state.top?.unixfsRoot
       const size = state.state.top?.bytes ?? null
       if (matches(name)) yield { kind: 'folder', name, ref: name, folder: name, path: '', size }
       if (root) yield* matchesInFolder(state.reader, { name, root }, matches, { signal })
     }
     if (online?.components.members.standing === 'member')
-      for await (const { name } of online.components.names.list('', { r: 'one', signal }))
+      for await (const { name } of untilGap(
+        online.components.names.list('', { r: 'one', partial: false, signal }),
+        onGap,
+      ))
         if (matches(name)) yield { kind: 'name', name, ref: name, size: null }
-    for await (const { cid, label, size } of this.#pins({ signal }))
+    for await (const { cid, label, size } of untilGap(this.#deps.pins({ signal }), onGap))
       if (label !== undefined && matches(label)) yield { kind: 'content', name: label, ref: cid, size }
   }
+}
 
-  /** Lists the pins that can be found. For an overview, it is not an error if some machines do not answer. */
-  async *#pins(options: Abortable & { removed?: boolean }): AsyncGenerator<PinInfo> {
-    try {
-      yield* this.#deps.pins(options)
-    } catch (error) {
-      if (codeOf(error) !== 'PINS_UNREACHED') throw error
-    }
-  }
+interface Gathering {
+  /** Called with the reason why one source may be incomplete. */
+  onGap: (error: unknown) => void
+  signal: AbortSignal
+}
+
+/** Yields what all sources have. Then throws if one of them may be incomplete, unless `partial` is set. */
+async function* failingAtEnd<T>(
+  { partial }: { partial?: boolean | undefined },
+  gather: (onGap: Gathering['onGap']) => AsyncIterable<T>,
+): AsyncGenerator<T> {
+  const gaps: unknown[] = []
+  yield* gather((gap) => gaps.push(gap))
+  if (gaps.length > 0 && !partial) throw gaps[0]
 }
 
 function shownSample({ atMs, usedBytes, freeBytes }: Sample): SpaceSample {

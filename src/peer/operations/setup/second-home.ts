@@ -75,7 +75,7 @@ async function requireRoomBeside(peer: Peer, first: Home, disk: string | undefin
   }
   if ((await lstat(parent)).dev !== (await lstat(first.path)).dev) refuse(`${first.path} is a mount point`)
   const places = disk === undefined ? [parent] : [parent, await realpath(disk)]
-  for await (const { name, path } of peer.folders.list())
+  for await (const { name, path } of peer.folders.list({ partial: true }))
     for (const place of places)
       if (path && (place === path || isInside(place, path))) refuse(`${place} is in the shared folder ${name}`)
 }

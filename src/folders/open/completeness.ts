@@ -1,0 +1,147 @@
+// Tracks whether a folder's file list is whole. It is not until the machine that shared the folder has scanned it once,
+// and that list has arrived here. Before then a file can be read, but a directory or a missing path proves nothing.
+import * as folderAdvice from '../../advice/folders.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Table } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { FoldersError } from '../errors.ts'
+import { folderLimits } from '../limits.ts'
+import type { Head } from '../registry/records.ts'
+import type { SharedState } from '../state/state.ts'
+import type { FolderDisk } from '../types.ts'
+import type { Arrival } from './arrival.ts'
+
+/** The row that exists from `folder share` until the end of the first scan, which a restart may interrupt. */
+export const firstScanKey = (id: string): string => `first-scan/${id}`
+
+interface Deps {
+  table: Table
+  clock: Clock
+}
+
+interface Folder {
+  readonly options: { id: string; name: string; path: string | undefined; isPaused?: boolean | undefined }
+  readonly state: SharedState
+  readonly disk: FolderDisk
+  readonly arrival: Arrival
+  readonly isPrivate: boolean
+  readonly replication: { untilFetchable(signal: AbortSignal): Promise<void> }
+  /** The head of another machine whose first scan has not arrived in full. */
+  readonly firstScanner: Head | undefined
+  isAway(peer: PeerId): boolean
+  publish(): Promise<void>
+  awaitedAuthors(signal: AbortSignal): Promise<PeerId[]>
+  catchUp(signal: AbortSignal): Promise<void>
+}
+
+interface Gap {
+  why: string
+  /** False if the list cannot grow until somebody acts, so that waiting is pointless. */
+  isClosing: boolean
+}
+
+export class Completeness extends WakeableWorker {
+  readonly name: string
+  readonly #deps: Deps
+  readonly #folder: Folder
+  #stage: 'scanning' | 'scanned' | 'done'
+  /** The monotonic time at which the scan was first seen to have visited every file. */
+  #visitedMs: number | undefined
+
+  constructor(deps: Deps, folder: Folder) {
+    super()
+    const { id, name, path } = folder.options
+    this.name = `first scan of folder ${name}`
+    this.#deps = deps
+    this.#folder = folder
+    this.#stage = path !== undefined && deps.table.get(firstScanKey(id)) ? 'scanning' : 'done'
+  }
+
+  /** True while the state that other machines can fetch from this one lacks part of the first scan. */
+  get isFirstScan(): boolean {
+    return this.#folder.isPrivate ? this.#stage !== 'done' : this.#isScanning()
+  }
+
+  /** Why files may be missing from the list now. Undefined if it is whole. */
+  async why(signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#gap(signal))?.why
+  }
+
+  /** Waits briefly for the whole list, unless there is a file at `names`. Returns the error to throw if it is not whole. */
+  async doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
+    const { clock } = this.#deps
+    const sinceMs = clock.monotonicMs()
+    for (;;) {
+      const gap = await this.#gap(signal)
+      if (!gap || (await this.#hasFile(names))) return undefined
+
+      const waitedMs = clock.monotonicMs() - sinceMs
+      if (!gap.isClosing || waitedMs >= folderLimits.firstScanMs)
+        return new FoldersError('FOLDER_INCOMPLETE', `${gap.why}; ${folderAdvice.awaitScan}`, { retryable: true })
+
+      await sleep(clock, Math.max(times.folderDiskPollMs, waitedMs / 4), signal)
+      await this.#folder.catchUp(signal)
+    }
+  }
+
+  /** Like `doubt`, but throws FOLDER_INCOMPLETE. */
+  async require(signal: AbortSignal, names?: readonly string[]): Promise<void> {
+    const doubt = await this.doubt(signal, names)
+    if (doubt) throw doubt
+  }
+
+  status(): string {
+    return this.#stage === 'done' ? 'is finished' : 'waits until all files have been read once'
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    if (this.#stage === 'done') return { next: 'never' }
+    // Each step of the disk's workers wakes this one.
+    if (this.#isScanning()) return { next: 'later', delayMs: Number.POSITIVE_INFINITY }
+
+    await this.#folder.replication.untilFetchable(signal)
+    await this.#deps.table.write([{ delete: firstScanKey(this.#folder.options.id) }])
+    this.#stage = 'done'
+    await this.#folder.publish()
+    return { next: 'never' }
+  }
+
+  #isScanning(): boolean {
+    if (this.#stage !== 'scanning') return false
+    const { state, pending } = this.#folder.disk.status()
+    if (state === 'scanning' || state === 'paused') return true
+
+    // A scan postpones the files that were written a moment ago. Wait for them, but some never stop changing.
+    const nowMs = this.#deps.clock.monotonicMs()
+    this.#visitedMs ??= nowMs
+    if (pending && nowMs - this.#visitedMs < folderLimits.firstScanMs / 2) return true
+
+    this.#stage = 'scanned'
+    return false
+  }
+
+  async #gap(signal: AbortSignal): Promise<Gap | undefined> {
+    const { options, state, disk, arrival, firstScanner } = this.#folder
+    const lacks = `the folder '${options.name}' does not list all its files yet`
+    if (this.#isScanning())
+      return { why: `${lacks}: its first scan has not finished`, isClosing: disk.status().state !== 'paused' }
+    if (firstScanner) {
+      const isClosing = !options.isPaused && !this.#folder.isAway(firstScanner.peer)
+      return { why: `${lacks}: its first scan on ${firstScanner.machine} has not arrived in full`, isClosing }
+    }
+    if (state.cid) return undefined
+
+    const isArriving = options.path !== undefined && !arrival.isComplete
+    if (!isArriving && (await this.#folder.awaitedAuthors(signal)).length === 0) return undefined
+    return { why: `${lacks}: the list has not arrived on this machine`, isClosing: !options.isPaused }
+  }
+
+  async #hasFile(names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return false
+    const { nodes, state } = this.#folder.state
+    const shown = await nodes.shownAt(state.top, names)
+    return shown !== undefined && shown.item.type !== 'folder'
+  }
+}
