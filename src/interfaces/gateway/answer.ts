@@ -37,6 +37,8 @@ export interface GatewayCaches {
 export interface AnswerOptions extends Listener {
   /** The API token. A private network requires it for `/ipns/` and `/name/` paths. */
   token: string
+  /** In an open network: false for a root that is withheld. Everything below any other root is public. */
+  mayServe?: ((root: CID) => boolean) | undefined
 }
 
 export interface PendingRequest {
@@ -93,7 +95,7 @@ function addressOf({ url = '', headers, socket }: IncomingMessage, { network }: 
 
 async function serve(
   { reading, routing, clock, ways }: AnswerDeps & GatewayCaches,
-  { network, token }: AnswerOptions,
+  { network, token, mayServe }: AnswerOptions,
   asked: ContentRequest,
   address: Address,
   { request, signal, send }: PendingRequest,
@@ -116,6 +118,9 @@ async function serve(
   const isAnonymous = !hasToken(request, token)
   const options = { signal, patienceMs: gatewayTimes.patienceMs, isAnonymous }
   await reading.run(ref, 'gateway', options, async (content, resolved, signal) => {
+    if (isPublic && mayServe?.(resolved.root) === false)
+      throw new Refused(404, 'this gateway serves only its public pins')
+
     const isHere = (cid: CID) => reading.isHere(cid)
     const about = { freshSeconds, isPublic, atMs: clock.nowMs() }
     const reader = { asked, headers: request.headers, content, ways, isHere, ...about, signal }

@@ -131,6 +131,7 @@ function specialWords({ id, kind, peerId, folder }) {
   if (kind === 'rot' && ownId !== 'rot') return [`Some files in ${folder ?? 'a folder'} may be damaged`, words.held[1]]
   return {
     'membership/self': words.excluded,
+    'membership/open': openNetworkWords,
     'kit-missing': words.keyUnprinted,
     'kit-addresses': words.kitOutdated,
     'off-site': words.offSite,
@@ -138,6 +139,12 @@ function specialWords({ id, kind, peerId, folder }) {
     locks: words.lock,
   }[ownId]
 }
+
+/** @type {Words} */
+const openNetworkWords = [
+  'This machine is in the open network',
+  'It keeps its cluster’s content, but shares none of it.',
+]
 
 /**
  * @param {Problem} problem

@@ -96,9 +96,17 @@ async function openGateway(
   token: string,
 ): Promise<Gateway | undefined> {
   const { openGateway } = await import('../gateway/server.ts')
-  const { reading, routing, links, thumbnails, settings } = peer
+  const { reading, routing, links, thumbnails } = peer
   try {
-    const served = { ...hostPort(address), network: settings.network, token }
+    const served = {
+      ...hostPort(address),
+      token,
+      mayServe: peer.rpc.deps.needOnline().components.publicPins?.hasBlock,
+      // Read for each request: an open peer becomes private when it joins a cluster.
+      get network() {
+        return peer.settings.network
+      },
+    }
     const gateway = scope.use(await openGateway({ reading, routing, links, thumbnails, clock: systemClock }, served))
     peer.opening.servedAt(gateway.address)
     // If the gateway listens on all addresses, give the page its loopback address.

@@ -32,6 +32,8 @@ import type { Throttle } from './throttle.ts'
 export interface BitswapDeps {
   network: Network
   store: BlockStore
+  /** False for a block that is reported as missing. */
+  mayServe?: ((cid: CID) => boolean) | undefined
   clock: Clock
   held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
@@ -107,7 +109,7 @@ export class BitswapPeer {
   meetWants(): void {
     for (const [name, want] of this.#unmet) {
       if (this.#answers.size >= exchangeLimits.bitswapWantsMax) break
-      if (!this.#deps.store.has(want.cid)) continue
+      if (!this.#offers(want.cid)) continue
       this.#removeUnmet(name)
       this.#answer(want)
     }
@@ -172,11 +174,15 @@ export class BitswapPeer {
     const name = keyOfBlock(want.cid)
     this.#removeUnmet(name)
     if (want.cancel) this.#answers.delete(name)
-    else if (this.#deps.store.has(want.cid)) this.#answer(want)
+    else if (this.#offers(want.cid)) this.#answer(want)
     else {
       if (want.sendDontHave) this.#answers.set(name, { cid: want.cid, tells: 'lack' })
       if (this.#deps.unmet.tryTake(this.peer, 1)) this.#unmet.set(name, want)
     }
+  }
+
+  #offers(cid: CID): boolean {
+    return this.#deps.mayServe?.(cid) !== false && this.#deps.store.has(cid)
   }
 
   #answer({ cid, type }: WantEntry): void {

@@ -51,6 +51,8 @@ export interface ExchangeDeps {
   asksConnected?: () => boolean
   /** True for a storage machine. Such a machine is sent, and asked for, only encrypted blocks. */
   isBlind?: (peer: PeerId) => boolean
+  /** False for a block that is reported as missing to every peer. */
+  mayServe?: ((cid: CID) => boolean) | undefined
   clock: Clock
   log: Log
 }
@@ -91,7 +93,7 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
   const onSent = (bytes: number) => {
     status.bytesSent += bytes
   }
-  const { isBlind = () => false } = given
+  const { isBlind = () => false, mayServe = () => true } = given
   const bitswap = scope.use(
     await Bitswap.open({
       ...deps,
@@ -101,7 +103,8 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
     }),
   )
   const serving = (peer: PeerId) => {
-    const sizeOf = (cid: CID) => (isBlind(peer) && !isSealed(cid) ? undefined : deps.store.sizeOf(cid))
+    const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
+    const sizeOf = (cid: CID) => (mayGet(cid) ? deps.store.sizeOf(cid) : undefined)
     return { ...deps, held, onSent, sizeOf }
   }
   const handling = { streamsMax: exchangeLimits.blocksStreamsMax }

@@ -36,6 +36,8 @@ export interface IpnsDeps {
   dht: Pick<Dht, 'size' | 'closest' | 'putValue' | 'getValues'>
   /** Stores the value that this peer publishes. */
   table: Table
+  /** False if the value from an earlier run must not be published. It stays stored. */
+  mayRenew?: ((value: string) => boolean) | undefined
   signer: Signer
   clock: Clock
   log: Log
@@ -89,7 +91,8 @@ export class Ipns extends WakeableWorker {
     super()
     this.#deps = deps
     const row = deps.table.get(deps.signer.self)
-    if (row) this.#own = ownOf(row)
+    const own = row && ownOf(row)
+    if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
   }
 
   /**

@@ -53,13 +53,18 @@ export async function inverseChange({ home, store }: ChangeDeps, { files, tables
   return back
 }
 
-/** Replaces all rows of a table, in batches because it may be large. */
-async function fill(table: Table, rows: readonly Row[]): Promise<void> {
+/** Deletes all rows of a table, in batches because it may be large. */
+export async function clearTable(table: Table): Promise<void> {
   for (;;) {
     const keys = Array.from(table.range({ limit: limits.tableBatchMax }), ([key]) => key)
     if (keys.length === 0) break
     await table.write(keys.map((key) => ({ delete: key })))
   }
+}
+
+async function fill(table: Table, rows: readonly Row[]): Promise<void> {
+  await clearTable(table)
+
   for (const some of chunksOf(rows, limits.tableBatchMax))
     await table.write(some.map(([put, base64]) => ({ put, value: new Uint8Array(Buffer.from(base64, 'base64')) })))
 }

@@ -27,6 +27,7 @@ import type { HubIndex } from '../../network/routing/hub-index.ts'
 import { Ipns } from '../../network/routing/ipns.ts'
 import { type ClusterComponents, type ClusterOptions, type ClusterPorts, openCluster } from './cluster.ts'
 import { openFormerRights } from './former-rights.ts'
+import type { PublicPins } from './public-pins.ts'
 import { announced, providing } from './roots.ts'
 import { type Vault, VaultOpener } from './vault.ts'
 
@@ -58,6 +59,8 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   linksOf: LinksOf
   /** Hubs to ask over HTTP; none in a simulation. */
   hubs?: HubIndex
+  /** If set, nothing else is announced or served. */
+  publicPins?: PublicPins | undefined
   measure: PinsDeps['measure']
   /** Called when content has been released, so that garbage collection can run. */
   onReleased(): void
@@ -75,6 +78,8 @@ export interface Settings extends ClusterOptions, PinsSettings {
 export interface Components extends AsyncDisposable {
   readonly exchange: Exchange
   readonly announcer: Announcer
+  /** Set in the open network if the store has a cluster's content, which must not be served. */
+  readonly publicPins: PublicPins | undefined
   readonly findProviders: FindProviders
   /** `findProviders` without asking hubs. A hub answers queries with it, or two hubs would ask each other forever. */
   readonly findHere: FindProviders
@@ -135,12 +140,16 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
   const vault = scope.use(
     await VaultOpener.open({ ...ports, ledger, sealed, circle: circles.vault, fetcher: exchange }, settings),
   )
-  const loops = [...runWorkers(scope, ports, [...workers, ...pins.workers, keys]), ...cluster.loops]
+
+  // Replication would ask strangers for the cluster's blocks, and record the public pins as the cluster's.
+  const pinWorkers = ports.publicPins ? [] : pins.workers
+  const loops = [...runWorkers(scope, ports, [...workers, ...pinWorkers, keys]), ...cluster.loops]
   const names = new Names({ records })
   const closing = scope.move()
   return {
     exchange,
     announcer,
+    publicPins: ports.publicPins,
     findProviders,
     findHere,
     ...{ members, ledger, formerLedgers, circles, keys },
@@ -176,13 +185,15 @@ async function openFetching(
   const mayAsk = () => !settings.private || members.standing === 'member'
   const askConnected = (cid: CID, options?: Abortable) => exchange.askConnected(cid, options)
   const ways = { self: network.self, network, store, dht, holders, askConnected, clock, log }
-  const findHere = providerSearch(ways)
+  const mayServe = ports.publicPins?.hasBlock
+  const shownWays = mayServe ? { ...ways, store: { has: mayServe }, holders: async function* () {} } : ways
+  const findHere = providerSearch(shownWays)
   const findProviders = providerSearch({ ...ways, hubs: ports.hubs })
   const running = () =>
     mayAsk() ? members.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead') : []
   // Check the role for each request, because a stream stays open when its peer loses its role.
   const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
-  const served = { network: trusted, store: ports.readable ?? store, isBlind }
+  const served = { network: trusted, store: ports.readable ?? store, isBlind, mayServe }
   const exchange: Exchange = await openExchange(
     { ...served, linksOf, findProviders, members: running, asksConnected: mayAsk, clock, log },
     settings,
@@ -191,13 +202,14 @@ async function openFetching(
 }
 
 async function openPublishing(
-  { dht, tables, signer, clock, random, log }: Ports,
+  { dht, tables, signer, clock, random, log, publicPins }: Ports,
   settings: Settings,
 ): Promise<Pick<Components, 'announcer' | 'ipns'> & { workers: Worker[] }> {
   const deps = { dht, signer, self: signer.self, clock, random, log }
-  const ipns = new Ipns({ ...deps, table: tables.ipns })
+  const ipns = new Ipns({ ...deps, table: tables.ipns, mayRenew: publicPins?.hasPath })
   const servers = settings.private ? undefined : dht.watch
   const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
-  const announcer = await openAnnouncer({ ...deps, table: tables.announcements, following })
+  const opened = await openAnnouncer({ ...deps, table: tables.announcements, following })
+  const announcer = publicPins?.guard(opened) ?? opened
   return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, announcer.follower ?? [], ipns].flat() }
 }

@@ -25,6 +25,8 @@ import { makeReserve, withReserve } from '../home/reserve.ts'
 import { version } from '../home/version.ts'
 import { assemble } from './assemble.ts'
 import { assembleOnline, type Environment, type Online, type OnlineDeps, type OnlinePorts } from './online.ts'
+import { enterNetwork } from './open-network.ts'
+import { PublicPins } from './public-pins.ts'
 import { visitorOf } from './recovery.ts'
 
 export function realEnvironment(home: Home, random: Random): Omit<Environment, 'alerts'> {
@@ -50,6 +52,9 @@ export function realEnvironment(home: Home, random: Random): Omit<Environment, '
 /** Creates the identity and the cluster secret at the first start. */
 async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const { home, store, pieces, clock, random, log, activities } = deps
+  const { withholds } = await enterNetwork(deps, config.network)
+  const publicPins = withholds ? new PublicPins(deps) : undefined
+
   await using scope = new Scope()
   const identity = await readOrMake(home, 'identity.key', () => newIdentity())
   const secret =
@@ -67,7 +72,9 @@ async function openOnline(deps: OnlineDeps, config: Config): Promise<Online> {
   const begun = (): Set<string> => new Set(Array.from(pieces.halfWritten().values(), ({ path }) => path))
   const disk = { home: home.path, clock, random, log, begun }
   const ports: OnlinePorts & StartOverPorts = {
-    ...{ ...deps, host, assemble },
+    ...deps,
+    host,
+    assemble: (given, settings) => assemble({ ...given, publicPins }, settings),
     requireDirectory: (table, options) => requireDirectory({ ...disk, table }, options),
     // Idle folders may stop scanning only if the system reports unmounted disks and moved parent directories.
     openDisk: (parts, state, options) =>

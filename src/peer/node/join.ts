@@ -32,6 +32,7 @@ import { arrivalDue } from './arriving.ts'
 import { withFormerRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
+import { knowsOthers, withFormerMembers } from './open-network.ts'
 
 interface JoinDeps extends RedeemDeps {
   home: Home
@@ -94,7 +95,7 @@ export async function planJoin(
     network: 'private',
     bootstrap,
   })
-  return { ...joined, rendezvous }
+  return { ...joined, change: withFormerMembers(deps.store, change), rendezvous }
 }
 
 /**
@@ -147,7 +148,8 @@ async function withSecret(deps: JoinDeps, invite: Invite, online: Running, optio
   if (!isSame) await requireNoPrivateFolders(own, options)
   const joined = await changeTo(deps.home, { secrets: secretsOf(key, generation), statements: [] }, invite, isSame)
   if (components?.members.standing === 'forgotten') joined.change.files['identity.key'] = null
-  if (!online && key.kind === 'member' && knowsOthers(deps)) joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
+  if (!online && key.kind === 'member' && knowsOthers(deps.store))
+    joined.change.tables[rejoinTable] = [[rejoinRow, 'AQ==']]
   return { ...joined, change: await withFormerRights(deps, joined.change) }
 }
 
@@ -268,10 +270,6 @@ async function ownLedger(deps: JoinDeps, online: Running): Promise<OwnLedger | u
 function knowsAny({ store }: JoinDeps, addresses: readonly string[]): boolean {
   const table = store.table(clusterTables.members)
   return addresses.some((address) => table.get(`entry/${address.split('/p2p/').at(-1)?.slice(0, 100)}`) !== undefined)
-}
-
-function knowsOthers({ store }: JoinDeps): boolean {
-  return [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })].length > 1
 }
 
 function sharesStatement(ledger: Ledger, statements: readonly Uint8Array[]): boolean {

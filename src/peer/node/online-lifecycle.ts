@@ -41,6 +41,7 @@ import { HubList, isAddressOf } from './known-hubs.ts'
 import { nodeTimes } from './limits.ts'
 import { type LeaveOptions, leaveCluster, requireMember, rotateSecret } from './membership.ts'
 import type { Online, OnlineDeps } from './online.ts'
+import { requireMayBeOpen, withFormerMembers } from './open-network.ts'
 import { unpinnedData } from './unpinned.ts'
 
 export class OnlineLifecycle implements AsyncDisposable {
@@ -267,7 +268,8 @@ export class OnlineLifecycle implements AsyncDisposable {
     }
     return await this.#inTurn({}, async () => {
       session.throwIfAborted()
-      const change = await withFormerRights(this.#deps, await planLeave(this.#deps.home))
+      const planned = withFormerMembers(this.#deps.store, await planLeave(this.#deps.home))
+      const change = await withFormerRights(this.#deps, planned)
       await this.#close()
       const before = this.#config
       // Once the change is on disk it is never rolled back, because the other members have taken over.
@@ -296,6 +298,7 @@ export class OnlineLifecycle implements AsyncDisposable {
       if (key === 'listen' || key === 'announce' || key === 'bootstrap')
         for (const text of set[key] as string[]) if (key !== 'bootstrap' || text !== publicBootstrap) parseAddress(text)
       if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
+      if (set.network === 'open') await requireMayBeOpen(this.#deps)
       if (key === 'bootstrap') return await this.#setBootstrap(set[key] as string[])
       if (configKeys[key as ConfigKey].atOnce) {
         const config = mergeConfig(set, this.#config)

@@ -61,6 +61,7 @@ export class World implements AsyncDisposable {
       disk = new MemoryDisk(),
       diskMs = 0,
       asksConnected,
+      mayServe,
       backgroundRate,
       uploadRate,
       downloadRate,
@@ -73,7 +74,7 @@ export class World implements AsyncDisposable {
     const served = lies ? lying(store, lies === true ? blocks : lies) : store
     const deps = { network, store: served, linksOf, findProviders, clock, log: silentLog }
     const exchange = await openExchange(
-      { ...deps, asksConnected, members: () => members.map(({ network }) => network.info) },
+      { ...deps, asksConnected, mayServe, members: () => members.map(({ network }) => network.info) },
       { backgroundRate, uploadRate, downloadRate },
     )
     if (onlyBitswap) network.accepts = (protocol) => protocol !== blocksProtocol

@@ -82,6 +82,11 @@ const [replicaPrefix, ownPrefix, pendingPrefix] = ['held/', 'kept/', 'pending/']
 const recheckRow = 'doubted'
 const partialSuffix = '/partial'
 
+/** Whether a pinned root is a replica, or was pinned here for the cluster. */
+export function isClusterPin(table: HoldingsDeps['table'], root: CID): boolean {
+  return [replicaPrefix, ownPrefix].some((prefix) => table.get(prefix + pinKey(root)) !== undefined)
+}
+
 export class Holdings {
   readonly #deps: HoldingsDeps
   readonly #replicas = new Map<string, Replica>()

@@ -17,6 +17,14 @@ import { networkLimits, networkTimes } from '../limits.ts'
 const peersPrefix = '/peers/'
 const recordPrefixes = ['/dht/provider/', '/lan-dht/provider/']
 const valuePrefixes = ['/dht/record/', '/lan-dht/record/']
+export const dhtPrefixes = [...recordPrefixes, ...valuePrefixes]
+
+/** The peer store's entry for this peer lists the protocols of its last run, and only the open network has this one. */
+export function lastRanOpen(table: Table, self: string): boolean {
+  const entry = table.get(peersPrefix + peerIdFromString(self).toCID())
+
+  return entry !== undefined && Buffer.from(entry).includes('/ipfs/lan/kad/')
+}
 
 export interface DatastoreDeps extends ActivityDeps {
   table: Table

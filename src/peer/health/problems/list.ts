@@ -1,5 +1,6 @@
 // The one list of problems, from which status, doctor, the page, the metrics and the alerts are made. Pure.
 // To add a kind, add its facts to `Evidence` (evidence.ts gathers them) and a function to `rows`.
+
 import * as commands from '../../../advice/commands.ts'
 import type { CheckResult } from '../../../api/peer.ts'
 import type { Voting } from '../../../content/records/types.ts'
@@ -9,6 +10,7 @@ import { limits } from '../../../core/limits.ts'
 import type { Member, Trouble } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { counted, formatSize, givenSize } from '../../../core/units.ts'
+import { withheldContent } from '../../node/open-network.ts'
 import { findLockedBlocks, heldAdvice, restoreHome, unshareableAdvice } from '../findings/remedies.ts'
 import { incompleteLockText, lostCatalogText } from '../findings/sentences.ts'
 import { type AbsenceSettings, allowedMs } from './absence.ts'
@@ -45,6 +47,8 @@ export interface Evidence {
   /** The number of blocks that were found damaged or missing lately. */
   rotten: number
   hasLostCatalog: boolean
+  /** This peer is in the open network with a cluster's content. */
+  withholds?: boolean | undefined
   certificate?: CheckResult | undefined
   /** The problem IDs in the previous list, for hysteresis: a disk at the threshold must not flap. */
   listed: ReadonlySet<string>
@@ -86,6 +90,7 @@ export interface DiskEvidence extends DiskSpace {
 /** The most urgent first. */
 const rows: readonly ((evidence: Evidence) => Problem[])[] = [
   exclusions,
+  ({ withholds }) => (withholds ? [{ id: 'membership/open', kind: 'membership', ...withheldContent }] : []),
   absences,
   majority,
   isolation,

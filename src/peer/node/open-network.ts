@@ -1,0 +1,156 @@
+// Keeps a cluster's content out of the open network, where a peer serves its whole store to everybody. A home directory
+// with such content may not switch to that network. One that potluck 0.5.0 or earlier has switched stays there, and
+// serves only its public pins. The checks read the store directly, so that they work without a running peer.
+
+import * as commands from '../../advice/commands.ts'
+import { type CountingLog, logged } from '../../base/failures.ts'
+import { groupPrefix, pinSetPrefix } from '../../content/pins/pin.ts'
+import { indexRow } from '../../content/records/rows.ts'
+import type { Store } from '../../content/store/open.ts'
+import type { Trouble } from '../../core/member.ts'
+import type { Table } from '../../core/ports.ts'
+import { prefixed } from '../../core/prefixed.ts'
+import { closedRows } from '../../folders/registry/closed-folders.ts'
+import { openRows } from '../../folders/registry/open-rows.ts'
+import { locallyDefined, withdrawnFolders } from '../../folders/registry/withdrawn.ts'
+import { sentenceOfTrouble } from '../../network/members/problems.ts'
+import { peerIdOf } from '../../network/p2p/identity.ts'
+import { dhtPrefixes, lastRanOpen } from '../../network/p2p/libp2p/datastore.ts'
+import { type Change, clearTable } from '../home/change.ts'
+import { type Config, readSettings } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Home } from '../home/home.ts'
+import { withReserve } from '../home/reserve.ts'
+import { clusterTables, vaultPrefix } from '../home/tables.ts'
+
+type Stored = Pick<Store, 'table' | 'pins'>
+
+interface NetworkDeps {
+  home: Home
+  store: Stored
+  log: CountingLog
+}
+
+/** In the table `home`: the network in which this home directory last ran. Not written before 0.6.0. */
+const networkRow = 'network'
+/** Has a row once this machine has parted from other members. */
+const formerMembersTable = 'former-members'
+
+const wayOut = `keep this one private ('${commands.config('network', 'private')}'), and publish from a second home directory: '${commands.inHome('DIR', commands.startOpen())}', with other ports`
+
+export const withheldContent: Trouble = {
+  what: "this home directory is in the open network but has a cluster's content, which is kept but neither announced nor served; only pins added in the open network are public",
+  mend: wayOut,
+}
+
+/** Throws CONFIG_INVALID if this home directory may not run in the open network. Changes nothing. */
+export async function requireMayBeOpen(deps: NetworkDeps): Promise<void> {
+  const obstacle = obstacleIn(deps.store)
+  if (!obstacle || (await isSwitched(deps))) return
+
+  throw new NodeError(
+    'CONFIG_INVALID',
+    `network 'open' would make a cluster's content public, because this home directory ${obstacle}; ${wayOut}`,
+  )
+}
+
+/** Call it before the host opens. `withholds`: only public pins may be served. Throws CONFIG_INVALID. */
+export async function enterNetwork(deps: NetworkDeps, network: Config['network']): Promise<{ withholds: boolean }> {
+  const { home, store, log } = deps
+  const isOpen = network === 'open'
+  const withholds = isOpen && obstacleIn(store) !== undefined
+
+  if (withholds) {
+    await requireMayBeOpen(deps)
+    log.warn(sentenceOfTrouble(withheldContent))
+
+    // The public pins are queued again at every start.
+    await withReserve(home, () => clearTable(store.table('announcements')))
+  }
+
+  // Both networks store their DHT in the same rows, so even a hub would pass on its cluster's CIDs.
+  if (withholds || (isOpen && !(await wasOpen(deps))))
+    for (const prefix of dhtPrefixes) await withReserve(home, () => clearTable(prefixed(store.table('libp2p'), prefix)))
+
+  if (notedNetwork(store) !== network) {
+    const row = { put: networkRow, value: Buffer.from(network) }
+    await store.table('home').write([row]).catch(logged(log, 'note the network of this peer'))
+  }
+
+  return { withholds }
+}
+
+/** Extends a join or leave, which may clear the member list while the members' content stays in the store. */
+export function withFormerMembers(store: Stored, change: Change): Change {
+  if (!knowsOthers(store)) return change
+
+  return { ...change, tables: { ...change.tables, [formerMembersTable]: [['any', 'AQ==']] } }
+}
+
+/** Members that have left or were forgotten count too. */
+export function knowsOthers(store: Stored): boolean {
+  return [...store.table(clusterTables.members).range({ from: 'entry/', to: 'entry0', limit: 2 })].length > 1
+}
+
+function obstacleIn(store: Stored): string | undefined {
+  if (hasHadMembers(store)) return 'has been in a cluster with other members'
+  if (hasFolders(store)) return 'has folders, or still stores removed ones'
+
+  return undefined
+}
+
+function hasHadMembers(store: Stored): boolean {
+  if (knowsOthers(store) || hasRows(store.table(formerMembersTable))) return true
+
+  // Of a cluster that this machine left before 0.6.0, only the log of copies remains.
+  const entries = store.pins.log.entries()
+  const holders = entries.flatMap(({ holder, provers }) => (holder ? [holder, ...provers] : provers))
+  const hasHandedOff = entries.some(({ event, reason }) => event === 'copy' && reason === 'proven')
+
+  return hasHandedOff || new Set(holders).size > 1
+}
+
+function hasFolders(store: Stored): boolean {
+  const folders = store.table('folders')
+  if ([openRows, closedRows, withdrawnFolders].some((rowsOf) => rowsOf(folders).length > 0)) return true
+  if (locallyDefined(store.table(clusterTables.records)).length > 0) return true
+
+  const privateDefinitions = `${vaultPrefix}records/${indexRow('folder/')}`
+  if (hasRows(prefixed(store.table(clusterTables.members), privateDefinitions))) return true
+
+  return store.pins.names('').some(isFolderRoot)
+}
+
+/** Also true for the roots that locks and custody keep of a removed folder. */
+function isFolderRoot(name: string): boolean {
+  if (name.startsWith('folder') || name.startsWith(vaultPrefix)) return true
+
+  return name.includes(groupPrefix) && !name.includes(groupPrefix + pinSetPrefix)
+}
+
+/** Whether this home directory has run in the open network, or an earlier release has saved that setting. */
+async function isSwitched(deps: NetworkDeps): Promise<boolean> {
+  if (await wasOpen(deps)) return true
+  if (notedNetwork(deps.store)) return false
+
+  return (await readSettings(deps.home)).network === 'open'
+}
+
+/** Whether the last run was in the open network, also by a flag that was not saved. */
+async function wasOpen({ home, store }: NetworkDeps): Promise<boolean> {
+  if (notedNetwork(store) === 'open') return true
+
+  const identity = await home.readSecret('identity.key')
+
+  return identity !== undefined && lastRanOpen(store.table('libp2p'), peerIdOf(identity))
+}
+
+function notedNetwork(store: Stored): string | undefined {
+  const bytes = store.table('home').get(networkRow)
+
+  return bytes && Buffer.from(bytes).toString()
+}
+
+function hasRows(table: Table): boolean {
+  return [...table.range({ limit: 1 })].length > 0
+}

@@ -1,0 +1,75 @@
+// What a peer of the open network may show if its store also has a cluster's content (open-network.ts): the pins that
+// were never the cluster's. It lists what is allowed, because no root leads to the cluster's cached or removed blocks.
+
+import { CID } from 'multiformats/cid'
+import type { Abortable } from '../../base/abort.ts'
+import { textOf } from '../../base/bytes.ts'
+import { type CountingLog, logged } from '../../base/failures.ts'
+import { isClusterPin } from '../../content/pins/holder/holdings.ts'
+import type { Store } from '../../content/store/open.ts'
+import { codecs } from '../../core/block.ts'
+import type { LinksOf } from '../../core/ports.ts'
+import type { Announcer } from '../../network/routing/announcer.ts'
+import { clusterTables } from '../home/tables.ts'
+
+interface PublicPinsDeps {
+  store: Pick<Store, 'get' | 'pins' | 'table'>
+  linksOf: LinksOf
+  log: CountingLog
+}
+
+export class PublicPins {
+  readonly #deps: PublicPinsDeps
+  /** By multihash. The blocks of a removed pin stay public until they are collected, as on any open peer. */
+  readonly #blocks = new Set<string>()
+
+  constructor(deps: PublicPinsDeps) {
+    this.#deps = deps
+  }
+
+  readonly hasBlock = (cid: CID): boolean => this.#blocks.has(textOf(cid.multihash.bytes))
+
+  /** Whether the value of an IPNS record names only public content. */
+  readonly hasPath = (path: string): boolean => {
+    const [, namespace, root = ''] = path.split('/')
+
+    return namespace !== 'ipfs' || this.#isPublic(CID.parse(root))
+  }
+
+  /** Limits an announcer to the public pins. Every pin passes it when it is added, and at each start. */
+  guard(announcer: Announcer): Announcer {
+    const announce: Announcer['announce'] = async (root, options = {}) => {
+      if (!this.#isPublic(root)) return
+
+      await this.#allow(root, options)
+      await announcer.announce(root, options)
+    }
+
+    return { ...announcer, announce }
+  }
+
+  #isPublic(root: CID): boolean {
+    const { store } = this.#deps
+
+    return store.pins.get(root) !== undefined && !isClusterPin(store.table(clusterTables.pins), root)
+  }
+
+  async #allow(root: CID, { signal }: Abortable): Promise<void> {
+    const { store, linksOf, log } = this.#deps
+    const waiting = [root]
+
+    for (let cid = waiting.pop(); cid; cid = waiting.pop()) {
+      signal?.throwIfAborted()
+      if (this.hasBlock(cid)) continue
+
+      if (cid.code !== codecs.raw) {
+        const block = await store.get(cid).catch(logged(log, 'read a public pin', signal))
+        if (!block) continue
+
+        for (const link of linksOf(block)) waiting.push(link)
+      }
+
+      this.#blocks.add(textOf(cid.multihash.bytes))
+    }
+  }
+}
