@@ -1,11 +1,14 @@
 // `potluck add`: adds files, directories and streams to the store. Paths are made absolute here, because the running
 // peer that reads them has another working directory.
+
 import { resolve } from 'node:path'
 import * as commands from '../../advice/commands.ts'
 import * as contentAdvice from '../../advice/content.ts'
 import type { Added, AddOptions } from '../../api/content.ts'
 import type { LongOptions } from '../../api/operation.ts'
+import type { Peer } from '../../api/operations.ts'
 import { requireName } from '../../content/records/names.ts'
+import { isUnanswered } from '../../core/inconclusive.ts'
 import { parseRef } from '../../core/ref.ts'
 import { counted, formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -70,7 +73,7 @@ export const registerAdd: Register = (parent) =>
         peer.add(path === '-' ? process.stdin : resolve(path), { ...options, ...how })
       let misnamed = 0
       for await (const { path, added, follows } of addEach(paths, add, { signal, onProgress: output.progress })) {
-        const before = name === undefined ? null : (await peer.names.get(name, { signal })).value
+        const before = name === undefined ? null : await valueIfKnown(peer, name, signal)
         if (name !== undefined) await peer.names.set(name, added.cid, { signal })
         misnamed += added.misnamed
         const document = { ...added, path, ...(name !== undefined && { name }) }
@@ -92,6 +95,16 @@ export const registerAdd: Register = (parent) =>
       if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
     },
   })
+
+/** The value of a name; null if it has none, or if its owners are out of reach. Adding works offline. */
+async function valueIfKnown(peer: Pick<Peer, 'names'>, name: string, signal: AbortSignal): Promise<string | null> {
+  try {
+    return (await peer.names.get(name, { signal })).value
+  } catch (error) {
+    if (isUnanswered(error)) return null
+    throw error
+  }
+}
 
 function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)

@@ -3,7 +3,7 @@
 
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
-import { acceptPartial, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, Inconclusive, pagesBelow } from '../../core/inconclusive.ts'
 import type { RingMember, View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { viewOf } from '../placement/ring.ts'
@@ -17,15 +17,19 @@ import type { Change, PinRecord, Preview } from './ports.ts'
 import { infoOf } from './status.ts'
 
 /** See `Pins.findByLabel`. Pins in the trash are returned only if no other pin has the label. */
-export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<PinInfo[]> {
+export async function pinsWithLabel(deps: Parts, label: string, options: Abortable): Promise<Concluded<PinInfo[]>> {
   let [kept, removed]: [Pin[], Pin[]] = [[], []]
+  let gap: Error | undefined
   for await (const page of pagesBelow(deps.records, pinPrefix, options)) {
-    const pins = pinsIn(requireConclusive(page).entries)
+    if (page instanceof Inconclusive) gap = page.error
+    const pins = pinsIn(acceptPartial(page).entries)
     const matching = pins.map(([, pin]) => pin).filter((pin) => pin.label?.name === label)
     kept = newest([...kept, ...matching.filter(isWanted)])
     removed = newest([...removed, ...matching.filter(isTrash)])
   }
-  return (kept.length > 0 ? kept : removed).map((pin) => infoOf(deps, pin, undefined))
+
+  const found = (kept.length > 0 ? kept : removed).map((pin) => infoOf(deps, pin, undefined))
+  return gap ? new Inconclusive(found, gap) : found
 }
 
 function newest(pins: Pin[]): Pin[] {

@@ -6,7 +6,7 @@ import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
-import { acceptPartial, Inconclusive, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, type Concluded, Inconclusive, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { superseded } from '../../core/roots.ts'
@@ -364,8 +364,8 @@ export class Pins implements AsyncDisposable {
     return states.reduce<number>((least, state) => Math.min(least, possibleOf(state)), limits.membersMax)
   }
 
-  /** The newest few pins with this label, newest first. Falls back to the trash if there are none. Throws QUORUM_UNAVAILABLE. */
-  findByLabel(label: string, options: Abortable = {}): Promise<PinInfo[]> {
+  /** The newest few pins with this label, newest first. Falls back to the trash if there are none. */
+  findByLabel(label: string, options: Abortable = {}): Promise<Concluded<PinInfo[]>> {
     return pinsWithLabel(this.#parts, label, options)
   }
 

@@ -90,8 +90,7 @@ export class QuorumCoordinator {
 
   /**
    * Reads a key. `what` names the user's operation in error messages. Throws QUORUM_UNAVAILABLE if no member answers
-   * (unless the read is not strict and this peer has a copy), or if a read that is not strict gets fewer answers than
-   * its explicit level.
+   * a strict read, or if another read gets fewer answers than its explicit level.
    */
   async read(key: string, asked: Asked, what: 'read' | 'write' = 'read'): Promise<Outcome> {
     return await this.#retryOnRingChange(async () => {
@@ -110,9 +109,8 @@ export class QuorumCoordinator {
       const isHidden = known.has(self) || (this.#deps.readiness.wasAway && call.answers.size > 0)
       const own = isHidden ? undefined : this.#deps.replica.read(key)
       if (own) outcome.set = this.#deps.rules.merge(outcome.set, own.set)
-      const nothingHeard = call.answers.size === 0 && (!own || asked.isStrict)
-      if (nothingHeard || (!isEnough && asked.level !== undefined && !asked.isStrict))
-        throw this.#unavailable(plan, outcome, asked, what, 'none')
+      const isRefused = asked.isStrict ? call.answers.size === 0 : !isEnough && asked.level !== undefined
+      if (isRefused) throw this.#unavailable(plan, outcome, asked, what, 'none')
       const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
       const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
       if (!isSettled) {

@@ -19,6 +19,9 @@ export type RecordsErrorCode =
 
 export class RecordsError extends CodedError<RecordsErrorCode> {}
 
+/** The error of an inconclusive read of one key: no member that answered has it. */
+export class ExistenceUnknown extends RecordsError {}
+
 /** The error for invalid data from a peer or from the disk. */
 export function invalid(what: string): RecordsError {
   return new RecordsError('RECORD_INVALID', `invalid record data from a peer or the disk: ${what}`)

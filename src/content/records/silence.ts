@@ -1,10 +1,11 @@
 // Decides whether the members that did not answer a read could have a record that all the others lack.
+
 import * as quorumAdvice from '../../advice/quorum.ts'
 import type { Log } from '../../base/log.ts'
 import { partitionCount } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
-import { RecordsError } from './errors.ts'
+import { ExistenceUnknown, RecordsError } from './errors.ts'
 import { majorityOf } from './quorum.ts'
 import type { Rings } from './rings.ts'
 import { isAsleep, type MachineLabels } from './strict/voting.ts'
@@ -67,7 +68,8 @@ export class SilenceJudge {
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    return new RecordsError('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
+    const Doubt = partition === undefined ? RecordsError : ExistenceUnknown
+    return new Doubt('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
       retryable: true,
     })
   }

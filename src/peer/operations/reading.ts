@@ -5,8 +5,12 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
+import { PinsError } from '../../content/pins/errors.ts'
+import { pinPrefix } from '../../content/pins/pin.ts'
 import { type Block, isPrivateBlock } from '../../core/block.ts'
+import { Inconclusive } from '../../core/inconclusive.ts'
 import type { BlockStore, FetchOptions } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
@@ -17,7 +21,7 @@ import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { localResolvers, resolversOf } from './names.ts'
-import { resolveRef } from './refs.ts'
+import { type MatchedRef, resolveRef } from './refs.ts'
 
 export interface ReadingDeps {
   readable: BlockStore
@@ -34,7 +38,7 @@ const passingReads = new Set(['cat', 'ls', 'gateway', 'link download'])
 /** Operations that would reveal a CID to other machines, and so are refused for content of private folders. */
 const publishing = new Set(['pin add', 'pin rm', 'pin restore', 'status'])
 
-export interface Resolved extends Ref {
+export interface Resolved extends MatchedRef {
   /** The private folder that contains the content, if any. */
   space?: Space | undefined
 }
@@ -69,10 +73,15 @@ export class Reading {
     return this.#dnslinks.links
   }
 
-  /** Throws as `resolveRef` does. */
+  /** Throws as `resolveRef` does. `isLasting`: a pin or a link is made or changed, so a doubtful name will not do. */
   async resolve(
     ref: string,
-    { isAnonymous = false, offline, signal }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline'>,
+    {
+      isAnonymous = false,
+      offline,
+      isLasting,
+      signal,
+    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline'> & { isLasting?: boolean },
   ): Promise<Resolved> {
     const online = this.#online()
     const folders = online?.folders
@@ -92,7 +101,8 @@ export class Reading {
       (offline
         ? localResolvers(online.components, localUnixfsRoot)
         : resolversOf(online.components, folders && { unixfsRoot }))
-    const resolved = await resolveRef(ref, namers, { signal, dnslinks: this.dnslinks })
+    const isHere = (root: CID): boolean => named?.root === root || (!isLasting && this.#store.has(root))
+    const resolved = await resolveRef(ref, namers && { ...namers, isHere }, { signal, dnslinks: this.dnslinks })
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
     // Check private folders before the network: a search would reveal a private CID to other machines.
     const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
@@ -122,7 +132,11 @@ export class Reading {
   ): Promise<T> {
     return this.#operations.run(options, async (signal) => {
       await using opened = await this.#open(ref, reason, { ...options, signal })
-      return await work(opened.content, opened.resolved, signal)
+      try {
+        return await work(opened.content, opened.resolved, signal)
+      } catch (error) {
+        throw await this.#explained(error, opened.resolved, signal)
+      }
     })
   }
 
@@ -134,10 +148,29 @@ export class Reading {
     work: (content: Content, resolved: Ref, signal: AbortSignal) => AsyncIterable<T>,
   ): AsyncGenerator<T> {
     const open = (signal: AbortSignal) => this.#open(ref, reason, { ...options, signal })
+    const explained = this.#explained.bind(this)
     yield* this.#operations.stream(options, async function* (signal) {
       await using opened = await open(signal)
-      yield* work(opened.content, opened.resolved, signal)
+      try {
+        yield* work(opened.content, opened.resolved, signal)
+      } catch (error) {
+        throw await explained(error, opened.resolved, signal)
+      }
     })
+  }
+
+  /** Replaces "not found" by "unavailable" if members that do not answer may have the path or the content. */
+  async #explained(error: unknown, { doubt }: Resolved, signal: AbortSignal): Promise<unknown> {
+    if (codeOf(error) === 'PATH_NOT_FOUND') return doubt ?? error
+
+    const components = this.#online()?.components
+    if (codeOf(error) !== 'NO_PROVIDERS' || components?.members.standing !== 'member') return error
+
+    // As many members as can hide a pin's record can also hide all copies of content.
+    const pins = await components.records.list(pinPrefix, { limit: 1, signal })
+    if (!(pins instanceof Inconclusive)) return error
+    const why = `${pins.partial.unreached.length} of the members did not answer, and may have the content: ${sentenceOf(error)}`
+    return new PinsError('PINS_UNREACHED', why, { retryable: true, cause: error })
   }
 
   async #open(
@@ -149,7 +182,9 @@ export class Reading {
     // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
     // folder has the same file.
     const isAboutPin = isPublishing && reason !== 'pin add'
-    const resolved = given ?? (await this.resolve(ref, { signal, offline, isAnonymous: isAnonymous || isAboutPin }))
+    const isLasting = isPublishing || reason === 'link'
+    const resolved =
+      given ?? (await this.resolve(ref, { signal, offline, isLasting, isAnonymous: isAnonymous || isAboutPin }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(

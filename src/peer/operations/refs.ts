@@ -6,8 +6,10 @@ import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { codeOf } from '../../base/errors.ts'
+import { ExistenceUnknown } from '../../content/records/errors.ts'
 import { isName, type Names } from '../../content/records/names.ts'
 import { CoreError } from '../../core/block.ts'
+import { acceptPartial, type Concluded, Inconclusive, isUnanswered } from '../../core/inconclusive.ts'
 import { normalizeRef } from '../../core/input/pasted-ref.ts'
 import { formatIpnsName, parseIpnsRef } from '../../core/ipns-name.ts'
 import { limits } from '../../core/limits.ts'
@@ -21,10 +23,17 @@ import { NodeError } from '../home/errors.ts'
 export interface NameResolvers {
   names: Pick<Names, 'get'>
   ipns: Pick<Ipns, 'resolve'>
-  /** The root of a folder's current content. */
-  folder?: (name: string, options: Abortable) => Promise<CID | undefined>
+  /** The root of a folder's current content. `path` is what the caller will read below it. */
+  folder?: (name: string, options: Abortable & { path: readonly string[] }) => Promise<CID | undefined>
   /** The pins that have this label. */
-  pinsLabeled?: (label: string, options: Abortable) => Promise<Pick<PinInfo, 'cid' | 'since'>[]>
+  pinsLabeled?: (label: string, options: Abortable) => Promise<Concluded<Pick<PinInfo, 'cid' | 'since'>[]>>
+  /** True for a root that is stored here. It is read even if silent members may have a better match for the REF. */
+  isHere?: (root: CID) => boolean
+}
+
+export interface MatchedRef extends Ref {
+  /** Set if silent members may have a folder, name or pin that takes precedence. */
+  doubt?: Error
 }
 
 /** Matches text that is more likely a mistyped or truncated CID than a name. */
@@ -37,11 +46,13 @@ export async function resolveRef(
   text: string,
   namers: NameResolvers | undefined,
   options: Abortable & { dnslinks?: ReadonlyMap<string, string> } = {},
-): Promise<Ref> {
+): Promise<MatchedRef> {
   const plain = normalizeRef(text)
   if (plain !== text && namers && isName(text)) {
     // Text like `example.org/ipfs/CID` is both a URL and a valid name. If such a name exists, it takes precedence.
-    const named = await namedRef(text, namers, options)
+    const named = await namedRef(text, namers, options).catch((error: unknown) => {
+      if (!(error instanceof ExistenceUnknown)) throw error
+    })
     if (named) return named
   }
   let path = plain
@@ -92,12 +103,12 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
     )
   if (almostCid.test(bare)) {
     // Still try it as a name: a folder called `baffin` also starts like a CID.
-    const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(() => undefined))
+    const named = namers && isName(bare) && (await namedRef(bare, namers, options).catch(unlessUnavailable))
     if (named) return named
     throw notCid
   }
   if (!isName(bare)) {
-    const pinned = await resolvePinLabel(bare, namers, options)
+    const pinned = await weighed(namers, (doubts) => resolvePinLabel(bare, namers, doubts, options))
     if (pinned) return pinned
     throw notCid
   }
@@ -113,44 +124,86 @@ async function refOrName(text: string, namers: NameResolvers | undefined, option
   )
 }
 
+/** For text that is probably a mistyped CID. Only a failure that may hide a match says more than that. */
+function unlessUnavailable(error: unknown): undefined {
+  if (isUnanswered(error) || codeOf(error) === 'FOLDER_INCOMPLETE') throw error
+  return undefined
+}
+
+/** Runs a search that collects the errors of inconclusive lookups. After one, only local content is a match. */
+async function weighed(
+  namers: NameResolvers | undefined,
+  search: (doubts: Error[]) => Promise<Ref | undefined>,
+): Promise<MatchedRef | undefined> {
+  const doubts: Error[] = []
+  const found = await search(doubts)
+
+  const [doubt] = doubts
+  if (!doubt) return found
+  if (found && namers?.isHere?.(found.root)) return { ...found, doubt }
+  throw doubt
+}
+
 /** The folder, name or pin that the text starts with, if there is one. */
-async function namedRef(bare: string, namers: NameResolvers, options: Abortable): Promise<Ref | undefined> {
+function namedRef(bare: string, namers: NameResolvers, options: Abortable): Promise<MatchedRef | undefined> {
+  return weighed(namers, (doubts) => longestMatch(bare, namers, doubts, options))
+}
+
+async function longestMatch(
+  bare: string,
+  namers: NameResolvers,
+  doubts: Error[],
+  options: Abortable,
+): Promise<Ref | undefined> {
+  const noteDoubt = (error: unknown): undefined => {
+    if (!(error instanceof ExistenceUnknown)) throw error
+    doubts.push(error)
+    return undefined
+  }
+
   const parts = bare.split('/')
   let unconfirmed: unknown
   for (let length = parts.length; length > 0; length--) {
     const name = parts.slice(0, length).join('/')
-    const folder = await namers.folder?.(name, options)
-    if (folder) return { root: folder, path: parts.slice(length) }
-    const { value } = await namers.names.get(name, options).catch((error: unknown) => {
-      if (codeOf(error) !== 'QUORUM_UNAVAILABLE') throw error
+    const path = parts.slice(length)
+    const folder = await namers.folder?.(name, { ...options, path }).catch(noteDoubt)
+    if (folder) return { root: folder, path }
+
+    const reading = namers.names.get(name, options).catch((error: unknown) => {
+      if (codeOf(error) !== 'QUORUM_UNAVAILABLE' || error instanceof ExistenceUnknown) throw error
       // This name needs a quorum, which is missing. Ask one owner instead, so that a folder at a shorter prefix can
       // still be found. In every other case the error is rethrown below.
       unconfirmed = error
       return namers.names.get(name, { ...options, r: 'one' })
     })
+    const value = (await reading.catch(noteDoubt))?.value ?? null
     if (value === null) continue
     if (unconfirmed) throw unconfirmed
-    const below = [value.trim(), ...parts.slice(length)].join('/')
+    const below = [value.trim(), ...path].join('/')
     if (parseIpnsValue(below)) return await resolveRef(below, namers, options)
     try {
       return parseRef(below)
     } catch (error) {
       const why = `the name '${name}' holds text that is not a CID; '${commands.nameGet()}' shows it`
-      throw new NodeError('REF_NOT_FOUND', why, { cause: error })
+      throw doubts[0] ?? new NodeError('REF_NOT_FOUND', why, { cause: error })
     }
   }
   if (unconfirmed) throw unconfirmed
-  return await resolvePinLabel(bare, namers, options)
+  return await resolvePinLabel(bare, namers, doubts, options)
 }
 
 /** Resolves a pin label, optionally followed by a path. Throws REQUEST_INVALID if several pins have the label. */
 async function resolvePinLabel(
   text: string,
   namers: NameResolvers | undefined,
+  doubts: Error[],
   options: Abortable,
 ): Promise<Ref | undefined> {
   const [label = '', ...path] = text.split('/')
-  const pins = (await namers?.pinsLabeled?.(label, options)) ?? []
+  const listed = (await namers?.pinsLabeled?.(label, options)) ?? []
+  if (listed instanceof Inconclusive) doubts.push(listed.error)
+
+  const pins = acceptPartial(listed)
   const [pin] = pins
   if (!pin) return undefined
   if (pins.length === 1) return { ...parseRef([pin.cid, ...path].join('/')), isPinned: true }

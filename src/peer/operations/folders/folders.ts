@@ -9,6 +9,7 @@ import { codeOf } from '../../../base/errors.ts'
 import { discardingWriter } from '../../../content/files/add/add.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { WriteOptions } from '../../../content/files/write/write.ts'
+import { ExistenceUnknown } from '../../../content/records/errors.ts'
 import { isName } from '../../../content/records/names.ts'
 import { acceptPartial, requireConclusive } from '../../../core/inconclusive.ts'
 import { folderName } from '../../../core/input/names.ts'
@@ -272,7 +273,13 @@ export async function attributesOfRef(
 ): Promise<WriteOptions['attributesAt']> {
   const names = ref.replace(/\/+$/, '').split('/')
   const name = names.slice(0, Math.max(0, names.length - path.length)).join('/')
-  const top = isName(name) && !almostCid.test(name) ? await folders?.top(name, { path, signal }) : undefined
+  if (!isName(name) || almostCid.test(name)) return undefined
+
+  const top = await folders?.top(name, { path, signal }).catch((error: unknown) => {
+    // The REF was resolved all the same, so it means a name or a pin.
+    if (error instanceof ExistenceUnknown) return undefined
+    throw error
+  })
   return top && attributesBelow(new Nodes({ reader, writer: discardingWriter }, { signal }), top, path)
 }
 
