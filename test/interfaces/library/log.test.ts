@@ -1,3 +1,4 @@
+// What the logger of an application receives.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logLevels } from '../../../src/base/log.ts'

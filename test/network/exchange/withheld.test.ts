@@ -1,3 +1,4 @@
+// A block that a peer may not serve looks missing over every protocol.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { dagOf } from './dags.ts'
