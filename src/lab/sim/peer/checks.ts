@@ -39,6 +39,7 @@ export const checks: Record<'healed' | 'running' | 'atRest' | 'last', Record<str
     rights: ({ rights }, judged) => rights && new RightsEnding(rights, judged).judge(),
     versions: ({ versions }, judged) => versions && checkVersions(versions, judged),
     converted: ({ conversion }, judged) => conversion && checkConverted(conversion, judged),
+    answers: ({ reads }, judged) => reads?.checkAnswers(judged),
     verdicts: checkVerdicts,
   },
   /** These run once at the end, and may change the stores. */

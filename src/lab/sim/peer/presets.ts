@@ -134,6 +134,20 @@ export const presets = {
       faults: [...diskFaults, ...diskFaults, 'rotContent', 'passDays', 'cutPowerInWrite'],
     }),
   },
+  reads: {
+    peers: 6,
+    steps: 60,
+    peersMin: 5,
+    bugs: [],
+    shapeOf: (random) => ({
+      ...paceOf(random),
+      reads: true,
+      trouble: pick(random, ['still', 'all'] as const),
+      lossesMost: 1,
+      faultEverySteps: 5,
+      faults: [],
+    }),
+  },
   conversion: {
     ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
     shapeOf: (random) => ({

@@ -37,6 +37,8 @@ export interface Shape {
   kits?: true
   /** A plain folder that is made private. Each machine uses it in one of the ways in `roles`. */
   conversion?: { roles: readonly Role[]; storageMachines: number }
+  /** Names, pins and folders that users read while members are away. */
+  reads?: true
   /** A folder that S3 clients use as a bucket. */
   bucket?: true
   /** Locked objects or snapshots, and a hostile admin at the end. */

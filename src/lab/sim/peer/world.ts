@@ -1,4 +1,5 @@
 // Creates the workloads of one run. The run's `Shape` determines which ones are enabled.
+
 import { BucketWorkload } from '../buckets/workload.ts'
 import { ClaimsWorkload } from '../claims/workload.ts'
 import { ConversionWorkload } from '../conversion/workload.ts'
@@ -11,6 +12,7 @@ import { LocksWorkload } from '../locks/workload.ts'
 import { PinsWatch } from '../pins/watch.ts'
 import { PoolWorkload } from '../pool/workload.ts'
 import { fork } from '../random.ts'
+import { ReadsWorkload } from '../reads/workload.ts'
 import { RightsWorkload } from '../rights/workload.ts'
 import type { PeerProgram } from './program.ts'
 import type { Stage } from './stage.ts'
@@ -28,6 +30,7 @@ export interface World extends Stage {
   household: HouseholdWorkload | undefined
   conversion: ConversionWorkload | undefined
   claims: ClaimsWorkload | undefined
+  reads: ReadsWorkload | undefined
 }
 
 export function worldOf(stage: Stage, faults: World['faults']): World {
@@ -45,6 +48,7 @@ export function worldOf(stage: Stage, faults: World['faults']): World {
     conversion: shape.conversion && new ConversionWorkload(own(), shape.conversion),
     locks: shape.locks && new LocksWorkload(own(), shape.locks),
     claims: shape.claims && new ClaimsWorkload(own(), shape.claims),
+    reads: shape.reads && new ReadsWorkload(own()),
   }
   users.workloads.push(...Object.values(workloads).filter((workload) => workload !== undefined))
   const pins = shape.pins && workloads.pool && new PinsWatch(stage, workloads.pool)

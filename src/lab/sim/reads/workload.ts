@@ -1,0 +1,136 @@
+// Reads in a cluster of more members than copies. Users read names, pins and folders that certainly exist, while
+// members are away. Each answer must have them, or be an error that does not claim their absence.
+
+import { sleep } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { describeError } from '../../../peer/home/errors.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import type { Judged } from '../judged.ts'
+import { type Peer, programOf, streamOf } from '../peer/program.ts'
+import type { Stage } from '../peer/stage.ts'
+import type { Workload } from '../peer/users.ts'
+import { pick } from '../random.ts'
+
+type Options = { signal: AbortSignal }
+
+interface Question {
+  what: string
+  /** What the answer must include. */
+  expected: readonly string[]
+  ask(peer: LocalPeer, options: Options): Promise<(string | null)[]>
+}
+
+const prepared = { names: 12, pins: 4, folders: 2 }
+/** Time for the prepared records to reach all their owners. */
+const settleMs = 15_000
+const writeShare = 0.2
+
+export class ReadsWorkload implements Workload {
+  readonly #stage: Stage
+  readonly #names: string[] = []
+  readonly #pins: string[] = []
+  readonly #folders: string[] = []
+  #writes = 0
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  async prepare(first: Peer): Promise<void> {
+    const program = programOf(first)
+    await sleep(first.run!.clock, settleMs)
+
+    for (let at = 0; at < prepared.names; at++) await this.#write(first)
+    for (let at = 0; at < prepared.pins; at++) {
+      const { cid } = await program.peer.add(streamOf(Buffer.from(`pin ${at}`)))
+      this.#pins.push(cid)
+    }
+    for (let at = 0; at < prepared.folders; at++) {
+      const folder = await program.peer.folders.create(`folder${at}`)
+      await program.put(folder, 'file', Buffer.from(folder.name))
+      this.#folders.push(folder.name)
+    }
+
+    await sleep(first.run!.clock, settleMs)
+  }
+
+  step(awake: readonly Peer[]): void {
+    const { random, judged } = this.#stage
+    if (awake.length === 0) return
+
+    const peer = pick(random, awake)
+    if (random.unit() < writeShare) void this.#write(peer)
+    else void this.#read(peer, pick(random, this.#questions()), judged)
+  }
+
+  /** Once all members are back, each must answer every question. */
+  async checkAnswers(judged: Judged): Promise<void> {
+    for (const peer of this.#stage.ledger.members())
+      for (const question of this.#questions()) {
+        const isAnswered = await this.#read(peer, question, judged)
+        judged.check('a whole cluster answers', isAnswered, `${peer.name} fails when it ${question.what}`)
+      }
+  }
+
+  /** A name is owed once `copies` members have it, among them a majority of its owners. */
+  async #write(peer: Peer): Promise<void> {
+    const name = `n${++this.#writes}`
+    await this.#stage.users.run(peer, `sets the name ${name}`, async ({ components, peer: { settings } }) => {
+      const { acks, from } = await components.records.put(`name/${name}`, Buffer.from(name), { w: 'all' })
+      if (acks >= settings.copies && from.owners.length > acks / 2) this.#names.push(name)
+    })
+  }
+
+  #read(peer: Peer, { what, expected, ask }: Question, judged: Judged): Promise<boolean> {
+    return this.#stage.users.call(peer, what, async (local, options) => {
+      const answer = await ask(local, options).catch((error: unknown) => {
+        const claimsAbsence = describeError(error).http === 404
+        judged.check('unknown is never absent', !claimsAbsence, `${peer.name} ${what}, and gets ${codeOf(error)}`)
+        throw error
+      })
+
+      const missing = expected.filter((one) => !answer.includes(one))
+      judged.check('a part is never the whole', missing.length === 0, `${peer.name} ${what}, and misses ${missing}`)
+    })
+  }
+
+  #questions(): Question[] {
+    const { random } = this.#stage
+    const name = pick(random, this.#names)
+    const pin = pick(random, this.#pins)
+    const folder = pick(random, this.#folders)
+
+    return [
+      {
+        what: `gets the name ${name}`,
+        expected: [name],
+        ask: async (peer, options) => [(await peer.names.get(name, options)).value],
+      },
+      {
+        what: 'lists the names',
+        expected: [...this.#names],
+        ask: (peer, options) => Array.fromAsync(peer.names.list('', options), (one) => one.name),
+      },
+      {
+        what: `asks for the status of ${pin}`,
+        expected: [pin],
+        ask: async (peer, options) => [(await peer.status(pin, options)).cid],
+      },
+      {
+        what: 'lists the pins',
+        expected: this.#pins,
+        ask: (peer, options) => Array.fromAsync(peer.pinList(options), (one) => one.cid),
+      },
+      {
+        what: 'lists the folders',
+        expected: this.#folders,
+        ask: (peer, options) => Array.fromAsync(peer.folders.list(options), (one) => one.name),
+      },
+      {
+        what: `lists the files of ${folder}`,
+        expected: ['file'],
+        ask: (peer, options) => Array.fromAsync(peer.folders.files(folder, '', options), (one) => one.name),
+      },
+    ]
+  }
+}
