@@ -101,7 +101,14 @@ export class Pool {
 
   /** This machine fetches a group of the set only after `gate` has resolved. */
   gate(set: string, gate: (signal: AbortSignal, isLarge: boolean) => Promise<void>): Disposable {
-    return this.#deps.holder.gate(set, (signal, sizeBytes) => gate(signal, sizeBytes >= groupLimits.collectBytes))
+    return this.#deps.holder.gate(set, (signal, { pin }) => gate(signal, pin.sizeBytes >= groupLimits.collectBytes))
+  }
+
+  /** Ends and refuses the fetches that this machine makes as a preferred holder of the set, beyond its capacity. */
+  refuseAsPreferred(set: string, refusal: Error): Disposable {
+    return this.#deps.holder.gate(set, async (_signal, { isPreferred, isHeld }) => {
+      if (isPreferred && !isHeld) throw refusal
+    })
   }
 
   /** Moves the groups of a folder to the trash, or ends them. */

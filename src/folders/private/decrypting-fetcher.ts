@@ -39,15 +39,32 @@ interface FetcherDeps {
   linksOf: LinksOf
 }
 
+/** What a fetcher shares with its sessions. */
+interface Permission {
+  refusal: Error | undefined
+  readonly sessions: Set<DecryptingSession>
+}
+
 export class DecryptingFetcher implements Fetcher {
   readonly #deps: FetcherDeps
+  readonly #permission: Permission = { refusal: undefined, sessions: new Set() }
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps
   }
 
   session(_root: CID, lease: Lease | undefined, options: FetchOptions = {}): FetchSession {
-    return new DecryptingSession(this.#deps, lease, options)
+    return new DecryptingSession(this.#deps, this.#permission, lease, options)
+  }
+
+  /**
+   * Fails all running and later requests for blocks that are not stored here as plaintext. Undefined allows them again.
+   */
+  refuse(refusal: Error | undefined): void {
+    this.#permission.refusal = refusal
+    if (!refusal) return
+
+    for (const session of this.#permission.sessions) session.refuse(refusal)
   }
 }
 
@@ -60,6 +77,7 @@ interface Wanted {
 
 class DecryptingSession implements FetchSession {
   readonly #deps: FetcherDeps
+  readonly #permission: Permission
   readonly #store: BlockStore
   readonly #writer: BlockWriter
   readonly #inner: Session
@@ -75,9 +93,10 @@ class DecryptingSession implements FetchSession {
   #naming: Promise<void> | undefined
   #isClosed = false
 
-  constructor(deps: FetcherDeps, lease: Lease | undefined, options: FetchOptions) {
+  constructor(deps: FetcherDeps, permission: Permission, lease: Lease | undefined, options: FetchOptions) {
     const { exchange, sealing, groups } = deps
     this.#deps = deps
+    this.#permission = permission
     this.#signal = options.signal
     this.#store = sealing.store.readable
     const writer = lease ? this.#store.writer(lease) : discardingWriter(this.#store)
@@ -91,6 +110,15 @@ class DecryptingSession implements FetchSession {
     }
     const hints = options.hints?.length ? options.hints : groups.reachable()
     this.#inner = exchange.sessionInto(opening, sealedCid(new Uint8Array(32)), { ...options, hints })
+    permission.sessions.add(this)
+  }
+
+  /** Ends the transfer, if there is one. */
+  refuse(refusal: Error): void {
+    if (this.#wanted.size === 0) return
+
+    this.#isClosed = true
+    this.#inner.abort(refusal)
   }
 
   report(): FetchReport {
@@ -142,6 +170,7 @@ class DecryptingSession implements FetchSession {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true
+    this.#permission.sessions.delete(this)
     await this.#inner[Symbol.asyncDispose]()
     await this.#writer[Symbol.asyncDispose]()
   }
@@ -152,6 +181,10 @@ class DecryptingSession implements FetchSession {
     if (known) return void known.fail.push(fail)
     const wanted = { cid, others: [], fail: [fail] }
     this.#wanted.set(keyOfBlock(cid), wanted)
+
+    const { refusal } = this.#permission
+    if (refusal) return void this.#giveUp(wanted, refusal)
+
     this.#unnamed.push(wanted)
     this.#naming ??= this.#nameAll()
   }
@@ -183,6 +216,8 @@ class DecryptingSession implements FetchSession {
     // earlier key may have been released.
     const ambiguous = names.filter(({ length }) => length > 1).flat()
     const absent = new Set(ambiguous.length > 0 ? (await groups.probe(ambiguous, options)).absent : [])
+    if (this.#isClosed) return
+
     const local: Wanted[] = []
     for (const [at, wanted] of some.entries()) {
       wanted.others = names[at]!.toSorted((a, b) => Number(absent.has(a)) - Number(absent.has(b)))

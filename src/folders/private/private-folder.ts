@@ -7,6 +7,7 @@ import { chore, runWorkers, type Worker } from '../../base/worker.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Records } from '../../content/records/records.ts'
 import type { Store } from '../../content/store/open.ts'
+import { CoreError } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { BlockStore, Fetcher, LinksOf, Table } from '../../core/ports.ts'
 import { prefixed } from '../../core/prefixed.ts'
@@ -74,13 +75,15 @@ export class PrivateFolder implements Space, AsyncDisposable {
   readonly id: string
   readonly name: string
   readonly store: HiddenStore
-  readonly fetcher: Fetcher
+  readonly fetcher: DecryptingFetcher
   readonly records: PrivateRecords
   readonly sealing: FolderSealing
   readonly #deps: PrivateFolderDeps
   readonly #table: Table
   readonly #scope = new Scope()
   #opened: { folders: Folders; access: ReturnType<typeof levelIn> } | undefined
+  /** Set while this machine has no access. */
+  #holdRefusal: Disposable | undefined
 
   private constructor(deps: PrivateFolderDeps, { id, name }: { id: string; name: string }, table: Table) {
     const { store, exchange, pins, membership } = deps
@@ -98,6 +101,7 @@ export class PrivateFolder implements Space, AsyncDisposable {
       { id, name },
     )
     runWorkers(this.#scope, deps, [this.#sweeper()])
+    this.#scope.defer(() => this.#holdRefusal?.[Symbol.dispose]())
     this.#scope.defer(() => this.#opened?.folders[Symbol.asyncDispose]())
   }
 
@@ -130,6 +134,9 @@ export class PrivateFolder implements Space, AsyncDisposable {
     const { pins, openDisk, log } = this.#deps
     const { access, store, fetcher, records } = this
     if (this.#opened?.access === access) return
+
+    this.#allowFetches(access !== 'none')
+
     await this.#opened?.folders[Symbol.asyncDispose]()
     const table = this.#table
     const folders = await Folders.open({
@@ -148,6 +155,17 @@ export class PrivateFolder implements Space, AsyncDisposable {
       pins.pool
         .resign(this.id, {})
         .catch(() => log.debug(`could not remove this machine from the preferred holders of the folder ${this.id}`))
+  }
+
+  #allowFetches(isAllowed: boolean): void {
+    // The text has no name in it, because a holder's refusal is sent to machines that must not learn it.
+    const why = 'the machine no longer has access to this private folder, and fetches nothing more of it'
+    const refusal = isAllowed ? undefined : new CoreError('ROLE_REFUSED', why)
+
+    this.fetcher.refuse(refusal)
+
+    this.#holdRefusal?.[Symbol.dispose]()
+    this.#holdRefusal = refusal && this.#deps.pins.pool.refuseAsPreferred(this.id, refusal)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -150,6 +150,11 @@ export class Session implements FetchSession {
     return fetchDags({ ...this.#deps, tally: this.#tally, want, until }, roots, options)
   }
 
+  /** Stops the transfer, and fails all requests with `reason`. */
+  abort(reason: Error): void {
+    this.#fail(reason)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#fail(new ExchangeError('CLOSED', 'the fetch is over'))
     await this.#searching

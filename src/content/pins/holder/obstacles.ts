@@ -6,7 +6,7 @@ import { setOfKey } from '../pin.ts'
 import type { Replica } from './holdings.ts'
 
 /** Resolves when the groups of a set may be fetched. What it throws is reported as the reason why they are not. */
-export type Gate = (signal: AbortSignal, sizeBytes: number) => Promise<void>
+export type Gate = (signal: AbortSignal, replica: Replica) => Promise<void>
 
 export class HoldObstacles {
   readonly #gates = new Map<string, Gate>()
@@ -31,9 +31,10 @@ export class HoldObstacles {
   }
 
   /** Waits for the gate of a group, and passes on the gate's error. */
-  async pass({ key, pin }: Replica, signal: AbortSignal): Promise<void> {
+  async pass(replica: Replica, signal: AbortSignal): Promise<void> {
+    const { key } = replica
     try {
-      await this.#gates.get(setOfKey(key))?.(signal, pin.sizeBytes)
+      await this.#gates.get(setOfKey(key))?.(signal, replica)
     } catch (error) {
       if (!signal.aborted) this.noteHindered(key)
       throw error

@@ -9,7 +9,7 @@ import { type Resolved, resolvePath } from '../../../content/files/read/resolve.
 import { zipOf } from '../../../content/files/read/zip.ts'
 import { unixfsOf } from '../../../content/files/unixfs/unixfs.ts'
 import type { BlockReader } from '../../../core/ports.ts'
-import { describeError } from '../../../peer/home/errors.ts'
+import { describeError, NodeError } from '../../../peer/home/errors.ts'
 import type { Link } from '../../../peer/links/link-table.ts'
 import type { Links } from '../../../peer/links/links.ts'
 import type { Reading } from '../../../peer/operations/reading.ts'
@@ -117,6 +117,8 @@ export class LinkPages {
     const { signal, send } = request
     const root = await links.shownBy(wanted.link, { signal })
     await reading.run(`/ipfs/${root}`, 'link download', { signal }, async (content, { space }, signal) => {
+      if (space?.access === 'none') throw new NodeError('LINK_ENDED', 'this link has ended')
+
       const found = await resolvePath(content, { root, path: wanted.names }, { signal })
       const give = wanted.query.has('size') ? thumbnailReply : found.type === 'directory' ? folderReply : fileReply
       const thumbnail = (size: ThumbnailSize) => thumbnails.of({ cid: found.cid, space }, size, { signal })
