@@ -15,6 +15,9 @@ export const mount = object({
   open: count('of the staged paths, the files that a program has not closed yet'),
   stagedWhy: optional(text('why the staged changes cannot be shared')),
   localIn: optional(text('the directory with the files that only this machine has, such as ignored ones')),
+  heldBack: optional(
+    list(text(), 'the first few paths in `localIn` for which an ignore rule of another directory may be meant'),
+  ),
   stranded: optional(
     list(
       text(),

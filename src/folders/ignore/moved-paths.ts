@@ -4,6 +4,7 @@
 import { Turns } from '../../base/turns.ts'
 import { flag, list, message, row, type TypeOf, text } from '../../core/shapes.ts'
 import { invalid } from '../errors.ts'
+import { decoded } from '../registry/definitions.ts'
 import { type Ignores, ignoring, isNeverShared } from './left-out.ts'
 import { matcherOf } from './patterns.ts'
 
@@ -25,10 +26,16 @@ export class MovedPaths {
   /** False if the rules match by name alone, so that no move can escape them. */
   mayApply = false
 
+  /** True if the saved list could not be decoded. */
+  readonly wasDamaged: boolean
+
   /** `save` must be durable when it resolves. */
   constructor(saved: Uint8Array | undefined, save: (bytes: Uint8Array) => Promise<void>) {
     this.#save = save
-    this.#byPath = byPath(saved ? movedPaths.decode(saved) : [])
+
+    const [all] = saved ? decoded(movedPaths, saved) : [[]]
+    this.wasDamaged = all === undefined
+    this.#byPath = byPath(all ?? [])
   }
 
   get paths(): IteratorObject<string> {
@@ -94,9 +101,11 @@ export class MovedPaths {
 
 const byPath = (all: readonly MovedPath[]): Map<string, MovedPath[]> => Map.groupBy(all, ({ path }) => path)
 
-/** Matches what the `!` patterns of potluck's own ignore files name. */
+/** Matches what the `!` patterns of potluck's own ignore files name, except `!*`, which is meant for system files. */
 function negating(rules: string): Ignores {
   const lines = rules.split('\0')[0]!.split('\n')
-  const matches = matcherOf([lines.flatMap((line) => (line.startsWith('!') ? line.slice(1) : [])).join('\n')])
+  const matches = matcherOf([
+    lines.flatMap((line) => (line.startsWith('!') && line !== '!*' ? line.slice(1) : [])).join('\n'),
+  ])
   return (path, isFolder) => matches(isFolder ? `${path}/` : path)
 }

@@ -3,14 +3,14 @@
 import { type Ignores, ignoring } from './left-out.ts'
 import type { MovedPath } from './moved-paths.ts'
 import { matcherOf } from './patterns.ts'
+import { exampleOf, type SyncthingRule, syncthingMatcher } from './syncthing.ts'
 
-/** Lists a local directory. It may leave out shared files. */
-export type ListLocal = (directory: string) => Promise<{ path: string; isFolder: boolean }[]>
+export type LocalEntry = Pick<MovedPath, 'path' | 'isFolder'>
 
 /** A version of an ignore file that has lost some rules with a directory, and gained others. */
 interface Replacement {
-  matchesRemoved: (path: string) => boolean
-  matchesAdded: (path: string) => boolean
+  matchesRemoved: Ignores
+  matchesAdded: Ignores
   /** The directories that the added rules name. */
   directories: string[]
 }
@@ -20,51 +20,58 @@ export class MovedRules {
   readonly #ignores: Ignores
   readonly #replacements: Replacement[] = []
 
-  /** Takes two results of `rulesText`. */
-  constructor(before: string, after: string) {
-    this.#ignored = ignoring(before)
+  /**
+   * Takes two results of `rulesText`. If `before` is unknown, any rule may be the update of one that ignored any path in
+   * a directory.
+   */
+  constructor(before: string | undefined, after: string) {
+    this.#ignored = before === undefined ? (path) => path.includes('/') : ignoring(before)
     this.#ignores = ignoring(after)
-    const present = new Set(filesOf(after).flatMap(rulesWithDirectory))
+
+    const present = new Set(rulesWithDirectory(after).flat())
+    if (before === undefined) this.#addReplacement(this.#ignored, present)
+
     // Compare each file separately. While an edit is being synchronized, `before` has both of its versions.
-    for (const file of filesOf(before)) {
-      const rules = new Set(rulesWithDirectory(file))
-      const [removed, added] = [[...rules.difference(present)], [...present.difference(rules)]]
-      if (removed.length === 0 || added.length === 0) continue
-      this.#replacements.push({
-        matchesRemoved: matcherOf([removed.join('\n')]),
-        matchesAdded: matcherOf([added.join('\n')]),
-        directories: [...new Set(added.flatMap(directoriesOf))].filter((path) => !this.#ignores(path, true)),
-      })
+    for (const file of rulesWithDirectory(before ?? '')) {
+      const rules = new Set(file)
+      const removed = rules.difference(present)
+      if (removed.size > 0) this.#addReplacement(matcherOfRules(removed), present.difference(rules))
     }
   }
 
-  /** The local paths that must stay ignored, and new origins for the paths that are `listed` already. */
-  async find(listed: readonly MovedPath[], list: ListLocal): Promise<MovedPath[]> {
-    if (this.#replacements.length === 0) return []
-    const found = listed.flatMap((one) =>
-      this.#targetsOf(one.origin, one.isFolder).flatMap((origin) => (origin === one.path ? [] : { ...one, origin })),
+  #addReplacement(matchesRemoved: Ignores, added: ReadonlySet<string>): void {
+    if (added.size === 0) return
+
+    const directories = [...new Set([...added].flatMap(directoriesOf))].filter((path) => !this.#ignores(path, true))
+    this.#replacements.push({ matchesRemoved, matchesAdded: matcherOfRules(added), directories })
+  }
+
+  get isEmpty(): boolean {
+    return this.#replacements.length === 0
+  }
+
+  /** New origins for the paths that are `listed` already. */
+  originsFor(listed: readonly MovedPath[]): MovedPath[] {
+    return listed.flatMap((one) =>
+      this.targetsOf(one.origin, one.isFolder).flatMap((origin) => (origin === one.path ? [] : { ...one, origin })),
     )
-    const directories = ['']
-    for (const directory of directories)
-      for (const { path, isFolder } of await list(directory)) {
-        const targets = this.#targetsOf(path, isFolder)
-        for (const origin of targets) found.push({ path, origin, isFolder })
-        if (isFolder && targets.length === 0 && !this.#ignores(path, true)) directories.push(path)
-      }
-    return found
+  }
+
+  /** True if the new rules ignore a whole directory. */
+  skips(directory: string): boolean {
+    return this.#ignores(directory, true)
   }
 
   /** For a path that has lost its rule, the paths at which an added rule would match it after a directory move. */
-  #targetsOf(path: string, isFolder: boolean): string[] {
+  targetsOf(path: string, isFolder: boolean): string[] {
     if (!this.#ignored(path, isFolder) || this.#ignores(path, isFolder)) return []
-    const slash = isFolder ? '/' : ''
-    const replacements = this.#replacements.filter(({ matchesRemoved }) => matchesRemoved(path + slash))
+    const replacements = this.#replacements.filter(({ matchesRemoved }) => matchesRemoved(path, isFolder))
     // Prefer the moves that keep the most of the path.
     for (const names = path.split('/'); names.length > 0; names.shift()) {
       const targets = replacements.flatMap(({ directories, matchesAdded }) =>
         directories
           .map((directory) => [directory, ...names].join('/'))
-          .filter((target) => matchesAdded(target + slash) && this.#ignores(target, isFolder)),
+          .filter((target) => matchesAdded(target, isFolder) && this.#ignores(target, isFolder)),
       )
       if (targets.length > 0) return targets
     }
@@ -72,14 +79,33 @@ export class MovedRules {
   }
 }
 
-const filesOf = (rules: string): string[] => rules.split('\0')[0]!.split('\n\n')
+/** The rules of each file that name a directory and are not negated. One of Syncthing is a zero byte and its JSON. */
+function rulesWithDirectory(text: string): string[][] {
+  const [own = '', syncthing = '[]'] = text.split('\0')
+  const files = own.split('\n\n').map((file) => file.split('\n').filter((rule) => !rule.startsWith('!')))
 
-function rulesWithDirectory(file: string): string[] {
-  return file.split('\n').filter((rule) => !rule.startsWith('!') && directoriesOf(rule).length > 0)
+  const positive = (JSON.parse(syncthing) as SyncthingRule[]).filter(({ keepsBelow }) => keepsBelow === undefined)
+  files.push(positive.map((rule) => `\0${JSON.stringify(rule)}`))
+
+  return files.map((rules) => rules.filter((rule) => directoriesOf(rule).length > 0))
+}
+
+function syncthingRuleIn(rule: string): SyncthingRule | undefined {
+  return rule.startsWith('\0') ? JSON.parse(rule.slice(1)) : undefined
+}
+
+function matcherOfRules(rules: ReadonlySet<string>): Ignores {
+  const matchesOwn = matcherOf([[...rules].filter((rule) => !syncthingRuleIn(rule)).join('\n')])
+  const matchesSyncthing = syncthingMatcher([...rules].flatMap((rule) => syncthingRuleIn(rule) ?? []))
+
+  return (path, isFolder) => matchesOwn(isFolder ? `${path}/` : path) || matchesSyncthing(path, isFolder)
 }
 
 /** A matching path for each directory level of a rule. `*` and `?` match themselves, and a set its first character. */
 function directoriesOf(rule: string): string[] {
-  const path = rule.replace(/^\/?(\*\*\/)*|\/\s*$/g, '').replace(/\\(.)|\[(.)[^\]]*\]/g, '$1$2')
+  const syncthing = syncthingRuleIn(rule)
+  const path = syncthing
+    ? exampleOf(syncthing)
+    : rule.replace(/^\/?(\*\*\/)*|\/\s*$/g, '').replace(/\\(.)|\[(.)[^\]]*\]/g, '$1$2')
   return Array.from(path.matchAll(/(?<=.)\//g), ({ index }) => path.slice(0, index))
 }

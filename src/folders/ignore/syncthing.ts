@@ -115,3 +115,18 @@ export function syncthingMatcher(rules: readonly SyncthingRule[]): (path: string
     return false
   }
 }
+
+/** A path that a rule matches, unless it has nested alternatives. */
+export function exampleOf({ source }: SyncthingRule): string {
+  const body = source.replace(/^(\^|\(\^\|\/\))|\(\/\|\$\)$/g, '')
+
+  // Decode the escapes last, so that no literal character is taken for syntax.
+  const encoded = body.replace(/\\([^\w])/g, (_, character: string) => `\\x${character.charCodeAt(0).toString(16)}`)
+  const chosen = encoded
+    .replaceAll('/(.*/)?', '/')
+    .replace(/\.\*|\[\^[^\]]*\]\*?/g, '~')
+    .replace(/\[(\\x..|.)[^\]]*\]/gu, '$1')
+    .replace(/\(\?:([^|)]*)[^)]*\)/g, '$1')
+
+  return chosen.replace(/\\(x..|u....)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code.slice(1), 16)))
+}

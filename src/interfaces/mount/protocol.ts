@@ -58,8 +58,8 @@ export interface Pending {
   open: number
   /** Why the last attempt to share some of them failed. */
   why?: string | undefined
-  /** Set if some files are only on this machine. `stranded` lists up to `pathsNamed` of them that no rule excludes. */
-  local?: { stranded: string[] } | undefined
+  /** Set if some files are only on this machine. The lists are those of `MountInfo`, up to `pathsNamed` long. */
+  local?: { stranded: string[]; heldBack?: string[] } | undefined
 }
 
 /** The peer's response to a mount that is short of disk space. */

@@ -1,15 +1,16 @@
 // Decides which changes of a mount stay on this machine, by the same ignore rules as in a shared directory, and finds
 // the local files that are no longer ignored. A new rule applies as soon as it is saved.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { sentenceOf } from '../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
 import { limits } from '../../core/limits.ts'
+import { IgnoreKeeper, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
-import { MovedPaths } from '../../folders/ignore/moved-paths.ts'
-import { type ListLocal, MovedRules } from '../../folders/ignore/moved-rules.ts'
+import type { MovedPaths } from '../../folders/ignore/moved-paths.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
+import type { RecordStorage } from '../../folders/ignore/records.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
 import { SystemFiles } from '../../folders/ignore/system-files.ts'
 import { originalOf } from '../../folders/map/conflict-names.ts'
@@ -25,7 +26,7 @@ import { mountLimits } from './limits.ts'
 import type { LocalFiles } from './local-files.ts'
 import type { Overlay } from './overlay.ts'
 import { childOf, nameOf, parentOf } from './paths.ts'
-import type { PeerCalls } from './protocol.ts'
+import type { PeerCalls, Pending } from './protocol.ts'
 import type { RemovedPaths } from './removed.ts'
 import { replaceFile } from './replace-file.ts'
 
@@ -41,18 +42,20 @@ interface RulesDeps {
 
 const originalPathOf = (path: string): string => path.replace(/[^/]+/g, (name) => originalOf(name) ?? name)
 
-/** The valid patterns in a saved `rulesText`, which may be damaged. Omits Syncthing's rules, which follow no moves. */
-function intactRules(saved: string): string {
-  const isValid = (rule: string): boolean => {
-    try {
-      // A pattern is compiled at its first use, and a negation is used only after a match.
-      ignoring(rule.replace(/^!/, ''))('file', false)
-      return true
-    } catch {
-      return false
-    }
+function recordsIn(directory: string): RecordStorage {
+  return {
+    read(name) {
+      try {
+        return readFileSync(join(directory, name))
+      } catch (error) {
+        // An unreadable record counts as damaged.
+        return codeOf(error) === 'ENOENT' ? undefined : new Uint8Array()
+      }
+    },
+    async write(records) {
+      for (const [name, bytes] of records) await replaceFile(join(directory, name), bytes)
+    },
   }
-  return saved.split('\0')[0]!.split('\n').filter(isValid).join('\n')
 }
 
 export class Rules {
@@ -60,7 +63,7 @@ export class Rules {
   readonly stranded = new Set<string>()
   readonly #deps: RulesDeps
   readonly #moved: MovedPaths
-  readonly #lastRulesFile: string
+  readonly #keeper: IgnoreKeeper
   #isRead = false
   #text = ''
   #ignores = ignoring('')
@@ -70,9 +73,13 @@ export class Rules {
 
   constructor(deps: RulesDeps, directory: string) {
     this.#deps = deps
-    this.#lastRulesFile = join(directory, 'last-rules')
-    const file = join(directory, 'moved-ignores')
-    this.#moved = new MovedPaths(existsSync(file) ? readFileSync(file) : undefined, (bytes) => replaceFile(file, bytes))
+
+    const hadLocalFiles = deps.local.mayExist
+    this.#keeper = new IgnoreKeeper(recordsIn(directory), (recorded, present) => {
+      const isNew = recorded === '' && !hadLocalFiles
+      return isNew || recorded === present ? recorded : undefined
+    })
+    this.#moved = this.#keeper.moved
   }
 
   /**
@@ -94,24 +101,24 @@ export class Rules {
     const shared = await peer.rules().catch(sentenceOf)
     if (typeof shared === 'string') return shared
     const text = rulesText([...own, ...shared], syncthing)
-    if (text !== this.#text || !this.#isRead) {
-      await this.#keepAheadOfMoves(text)
-      await this.#moved.setRules(text)
-    }
+
+    if (text !== this.#text || !this.#isRead) await this.#keeper.setRules(text, this.#localTree())
+    if (this.#keeper.needsSearch) await this.#keeper.search(this.#localTree())
+    // Only log failures, so that deletions are shared on a full disk.
+    await this.#keeper.save().catch(loggedByPeer(peer, 'store the ignore rules of a mount'))
+
     this.#isRead = true
     if (text !== this.#text)
       [this.#text, this.#ignores, this.#systemFiles] = [text, ignoring(text), new SystemFiles(text)]
     return undefined
   }
 
-  /** Keeps files ignored whose rules were updated for a move that has not arrived. Call it before `text` applies. */
-  async #keepAheadOfMoves(text: string): Promise<void> {
-    const [{ local, overlay }, file] = [this.#deps, this.#lastRulesFile]
-    const before = !this.#isRead && existsSync(file) ? readFileSync(file, 'utf8') : this.#text
-    if (before === text) return
+  /** The local files, and those that are staged now. */
+  #localTree(): LocalTree {
+    const { local, overlay } = this.#deps
     const written = [...overlay.changed].flatMap(({ path, inode }) => (inode ? path : []))
     const staged = Map.groupBy(withAncestors(written), parentOf)
-    const list: ListLocal = async (directory) => {
+    const list: LocalTree['list'] = async (directory) => {
       const paths = new Set(staged.get(directory))
       for (const name of local.namesIn(directory)) paths.add(childOf(directory, name))
       return Array.from(paths, (path) => ({
@@ -119,11 +126,14 @@ export class Rules {
         isFolder: staged.has(path) || (overlay.placeAt(path)?.inode ?? local.entryAt(path))?.type === 'folder',
       }))
     }
-    await this.#moved.update(
-      await new MovedRules(this.#isRead ? before : intactRules(before), text).find(this.#moved.all, list),
-    )
-    // Only log failures, so that deletions are shared on a full disk.
-    await replaceFile(file, text).catch(loggedByPeer(this.#deps.peer, 'store the ignore rules of a mount'))
+
+    return { list, isShared: this.#isShared }
+  }
+
+  readonly #isShared = async (path: string): Promise<boolean> => {
+    const { local, entries } = this.#deps
+
+    return !local.entryAt(path)?.local && Boolean(await entries.lookup(path))
   }
 
   /** A conflict copy of an ignored file is ignored too, because it may contain the same secrets. */
@@ -143,6 +153,7 @@ export class Rules {
   async keepIgnored(moves: readonly (readonly [Place, Place])[]): Promise<void> {
     if (!this.#isRead && this.#deps.local.mayExist)
       await this.read().catch(loggedByPeer(this.#deps.peer, 'read the ignore rules of a mount'))
+    if (!this.#isRead && this.#deps.local.mayExist) await this.#keeper.searchLater([''])
     if (!this.#moved.mayApply) return
     const { shared = [], local = [] } = Object.groupBy(moves, ([{ path, before }]) =>
       before !== null && !this.#deps.local.entryAt(path) ? 'shared' : 'local',
@@ -171,6 +182,8 @@ export class Rules {
     if (!now) return false
     const isFolder = now.type === 'folder'
     if (isNeverShared(path)) return true
+    if (!origin) await this.#keeper.screen([{ path, isFolder }], { isShared: this.#isShared })
+
     // An ignored entry that is already in the folder stays shared if it only moves with its directory.
     const isCarried =
       origin && (isFolder || stored) && origin.cid === stored?.cid && nameOf(origin.path) === nameOf(path)
@@ -225,10 +238,18 @@ export class Rules {
   }
 
   /** The value of `Pending.local`. */
-  get report(): { stranded: string[] } | undefined {
+  get report(): Pending['local'] {
     const { local } = this.#deps
     for (const path of this.stranded) if (!local.entryAt(path)) this.stranded.delete(path)
-    return local.mayExist ? { stranded: this.stranded.values().take(mountLimits.pathsNamed).toArray() } : undefined
+    if (!local.mayExist) return undefined
+
+    const stranded = this.stranded.values().take(mountLimits.pathsNamed).toArray()
+    const unmatched = this.#moved.paths.filter(
+      (path) => this.#isRead && !this.matches(path, true) && local.entryAt(path),
+    )
+    const heldBack = unmatched.take(mountLimits.pathsNamed).toArray()
+
+    return heldBack.length > 0 ? { stranded, heldBack } : { stranded }
   }
 
   async #parse<T>(name: string, parse: () => Promise<T>): Promise<T> {

@@ -71,6 +71,7 @@ export class Mount {
       ...(isWanted ? { state: this.#state, ...(why && { why }) } : { state: 'unmounted' }),
       ...{ staged, open: this.#pending?.open ?? 0, ...(stagedWhy && { stagedWhy }) },
       ...(local && { localIn: this.#local, ...(local.stranded.length > 0 && { stranded: local.stranded }) }),
+      ...(local?.heldBack && { heldBack: local.heldBack }),
     }
   }
 
@@ -380,7 +381,9 @@ export class Mount {
       for (const one of local?.stranded ?? [])
         if (await describe(join(this.#local, one)).catch((error: unknown) => codeOf(error) !== 'NOT_FOUND_PATH'))
           stranded.push(one)
-      return await (stranded.length === local?.stranded.length ? undefined : this.#save({ local: { stranded } }))
+      return await (stranded.length === local?.stranded.length
+        ? undefined
+        : this.#save({ local: { ...local, stranded } }))
     }
     this.row.local = undefined
     await rm(this.#directory, { recursive: true, force: true })

@@ -25,7 +25,14 @@ export function mountLine(mount: MountInfo): string {
     line,
     ...(staged === 0 ? [] : [stagedText(mount)]),
     ...(mount.localIn ? [localText(mount.localIn)] : []),
+    ...(mount.heldBack ? [heldBackText(mount.heldBack)] : []),
   ].join('; ')
+}
+
+function heldBackText(paths: readonly string[]): string {
+  const named = paths.map((path) => JSON.stringify(path)).join(', ')
+
+  return `not shared, because an ignore rule for another directory may be meant for them: ${named} (add '!' and a path to .potluckignore to share it)`
 }
 
 const packages = `'${systemCommands.installFuseWithApt}' or '${systemCommands.installFuseWithDnf}'`

@@ -104,3 +104,119 @@ test('a shared file that later moves to such a path stays shared', async (t) => 
   }
   assert.deepEqual([ben.tree['z/key'], ben.tree['z/build/out'], secretsOf(ben)], ['public', 'public', []])
 })
+
+const updated = rules.replaceAll('/y/', '/z/')
+const heldIn = (directory) => ['build', 'key', 'own/a.pem'].map((path) => `${directory}/${path}`)
+const rowOf = (name) => `disk/closed./${name}`
+const damages = {
+  missing: (key) => ({ delete: key }),
+  garbled: (key) => ({ put: key, value: Buffer.from('\xff\0[{') }),
+  altered: (key, value) => ({
+    put: key,
+    value: value.map((byte) => ('yz'.includes(String.fromCharCode(byte)) ? 113 : byte)),
+  }),
+}
+
+for (const [how, damage] of Object.entries(damages))
+  for (const [record, directory] of [
+    ['last-rules', 'y'],
+    ['moved-ignores', 'z'],
+  ])
+    test(`with ${record} ${how}, ignored files are held back until they are released`, async (t) => {
+      const { anna, ben, sync } = await pair(t, { ...texts, 'w/key': 'public', 'w/build/out': 'public' })
+      if (directory === 'z') anna.rename('y', 'z')
+      await sync()
+
+      await anna.stop()
+      const present = directory === 'y' ? updated : rules
+      await anna.table.write([damage(rowOf(record), anna.table.get(rowOf(record)))])
+      anna.save('.potluckignore', present)
+      const others = ['w/key', 'w/build/out', `${directory}/new`]
+      for (const path of others) anna.save(path, 'new')
+      await anna.start()
+      await sync()
+      assert.deepEqual([secretsOf(ben), warned(anna)], [[], heldIn(directory)])
+      for (const path of others) assert.equal(ben.tree[path], 'new')
+
+      anna.save('.potluckignore', `${present}\n!/${directory}/key`)
+      await sync()
+      assert.deepEqual(secretsOf(ben), [`${directory}/key`])
+    })
+
+test('a home that never had the records holds back nothing', async (t) => {
+  const { anna, ben, sync } = await pair(t, texts)
+  await anna.stop()
+  await anna.table.write(['last-rules', 'ignore-check'].map((name) => ({ delete: rowOf(name) })))
+  anna.save('w/key', 'public')
+  await anna.start()
+  await sync()
+
+  assert.deepEqual([ben.tree['w/key'], warned(anna)], ['public', []])
+})
+
+for (const [change, unreadable] of [
+  ['edit', 'y'],
+  ['edit', 'y/own'],
+  ['move', 'z'],
+  ['move', 'z/own'],
+])
+  test(`ignored files stay unshared if ${unreadable} is unreadable during the ${change}`, async (t) => {
+    const { anna, ben, files, sync } = await pair(t, texts)
+    const process = files.process.bind(files)
+    t.mock.method(files, 'process', () => {
+      const own = process()
+      const list = own.list.bind(own)
+      own.list = (path) =>
+        path === `/anna/${unreadable}` ? Promise.reject(new Error('permission denied')) : list(path)
+      return own
+    })
+
+    await anna.stop()
+    if (change === 'edit') anna.save('.potluckignore', updated)
+    else anna.rename('y', 'z')
+    await anna.start()
+    await sync()
+    anna.save(`${unreadable[0]}/own/a.pem`, 'secret')
+    await sync()
+
+    await anna.stop()
+    t.mock.restoreAll()
+    await anna.start()
+    await sync()
+    assert.deepEqual(
+      [secretsOf(ben), warned(anna), ben.tree[`${unreadable[0]}/sub/a`]],
+      [[], heldIn(unreadable[0]), 'a'],
+    )
+  })
+
+for (const directory of ['/z', 'z', '(?i)/Z (new)', '/{z,x}/**', '/[a-c]*/é?'])
+  test(`updating a rule of .stignore to ${directory} ahead of the move shares nothing`, async (t) => {
+    const { anna, ben, sync } = await pair(t, { '.stignore': '/y/key\n/y/log', 'y/key': 'secret', 'y/log': 'log' })
+    anna.save('.stignore', `${directory}/key`)
+    await sync()
+
+    assert.deepEqual([secretsOf(ben), warned(anna), ben.tree['y/log']], [[], ['y/key'], 'log'])
+  })
+
+test('a file that is created between the update of its rule and the move stays unshared', async (t) => {
+  const { anna, ben, sync } = await pair(t, texts)
+  anna.save('.potluckignore', updated)
+  await sync()
+  await anna.stop()
+  anna.save('y/own/b.pem', 'secret')
+  await anna.start()
+  await sync()
+
+  assert.deepEqual([secretsOf(ben), warned(anna)], [[], [...heldIn('y'), 'y/own/b.pem']])
+})
+
+test('a lost record does not hold back shared files that were renamed meanwhile', async (t) => {
+  const { anna, ben, sync } = await pair(t, { '.potluckignore': '/cache/*', 'w/sub/a': 'a', 'w/b': 'b' })
+  await anna.stop()
+  await anna.table.write([{ delete: rowOf('last-rules') }])
+  anna.rename('w', 'v')
+  await anna.start()
+  await sync()
+
+  assert.deepEqual([ben.tree['v/sub/a'], ben.tree['v/b'], warned(anna)], ['a', 'b', []])
+})

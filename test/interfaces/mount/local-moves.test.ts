@@ -274,3 +274,35 @@ for (const [name, texts] of Object.entries({
     await world.move(swap)
     await world.expect(keysAfter(swap))
   })
+
+for (const name of ['last-rules', 'moved-ignores', 'ignore-check'])
+  for (const text of [undefined, 'garbled'])
+    withKeys(
+      `a mount with ${name} ${text ?? 'missing'} holds back what may be ignored`,
+      anchored({}),
+      async (world) => {
+        world.rules = [anchored({ a: 'o' })]
+        if (name === 'moved-ignores') await world.settle()
+
+        if (text) fs.writeFileSync(join(world.directory, name), text)
+        else fs.rmSync(join(world.directory, name))
+        await (await world.start()).expect(keysAfter({}))
+        assert.deepEqual((await world.fs.committer.flush()).local.heldBack, ['a/key'])
+
+        world.rules = [`${anchored({ a: 'o' })}\n!/a/key`]
+        await world.settle()
+        assert.equal(world.storedFiles, 1)
+      },
+    )
+
+withKeys(
+  'a file that is created between the update of its rule and the move stays here',
+  'key\n/a/log',
+  async (world) => {
+    world.rules = ['key\n/o/log']
+    await world.settle()
+    await world.write('a/log', 'log')
+
+    await world.expect({ ...keysAfter({}), 'a/log': 'log' })
+  },
+)

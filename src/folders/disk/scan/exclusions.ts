@@ -10,12 +10,13 @@ import { codeOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
 import { Turns } from '../../../base/turns.ts'
 import { evictedBy, stubOf } from '../../../content/files/system/placeholders.ts'
-import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Table } from '../../../core/ports.ts'
 import { onlyDeletesRules, rulesInForce, unreadableRules } from '../../ignore/in-force.ts'
+import type { IgnoreKeeper, LocalTree } from '../../ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../ignore/left-out.ts'
 import type { MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
+import type { LocalEntry } from '../../ignore/moved-rules.ts'
 import { ruleFileNames } from '../../ignore/patterns.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../ignore/syncthing.ts'
 import { SystemFiles } from '../../ignore/system-files.ts'
@@ -29,7 +30,7 @@ import { diskLimits } from '../limits.ts'
 import { Selection } from '../selection/selection.ts'
 import type { Spellings } from '../unicode/spellings.ts'
 import { KnownSystemFiles } from './known-system-files.ts'
-import { keepAheadOfMoves, keepIgnored, openMovedPaths, type Renamed } from './moved-ignores.ts'
+import { hashOfRules, keepIgnored, localTree, openKeeper, type Renamed } from './moved-ignores.ts'
 import { MovedOrigins } from './moved-origins.ts'
 
 export interface ExclusionsDeps {
@@ -68,6 +69,8 @@ export class Exclusions {
   /** See `rulesText`. Undefined until the rules have been read. */
   #text: string | undefined
   #ignores = ignoring('')
+  readonly #keeper: IgnoreKeeper
+  readonly #tree: () => LocalTree
   readonly #moved: MovedPaths
   readonly #origins: MovedOrigins
   #systemFiles: SystemFiles | undefined
@@ -80,7 +83,10 @@ export class Exclusions {
 
   constructor(deps: ExclusionsDeps) {
     this.#deps = deps
-    this.#moved = openMovedPaths(deps.table, deps.shared?.folderId ?? '')
+    const folderId = deps.shared?.folderId ?? ''
+    this.#keeper = openKeeper(deps, folderId)
+    this.#tree = () => localTree(deps, folderId)
+    this.#moved = this.#keeper.moved
     this.#origins = new MovedOrigins(deps, this.#moved)
     this.sharedSystemFiles = new KnownSystemFiles(deps)
     if (deps.skipsSystemFiles) this.#systemFiles = new SystemFiles('')
@@ -140,11 +146,16 @@ export class Exclusions {
   /** Keeps the ignored files of renamed directories ignored; true if the exclusions changed. Needs the `turns` lock. */
   async follow(renamed: Renamed): Promise<boolean> {
     const before = [...this.#moved.paths]
-    if (!(await keepIgnored({ ...this.#deps, moved: this.#moved, ignores: this.#ignores }, renamed))) return false
+    if (!(await keepIgnored({ ...this.#deps, keeper: this.#keeper, ignores: this.#ignores }, renamed))) return false
     this.needsScan ||= before.some((path) => !this.#moved.has(path))
     await this.#deps.index.write([{ rules: 'moved' }])
     await this.#forget()
     return true
+  }
+
+  /** See `IgnoreKeeper.screen`. Needs the `turns` lock. */
+  screen(entries: readonly LocalEntry[]): Promise<boolean> {
+    return this.#keeper.screen(entries, this.#tree())
   }
 
   /**
@@ -193,12 +204,15 @@ export class Exclusions {
       await sleep(this.#deps.clock, diskLimits.quietMs)
     }
     if (text !== this.#text || this.#origins.isDue) await this.#deps.turns.run(() => this.#origins.follow())
-    if (text === this.#text) return
+    if (text === this.#text) {
+      if (this.#keeper.needsSearch) await this.#deps.turns.run(() => this.#search())
+      return
+    }
+
     await this.#requireNotEvicted()
     await this.#deps.turns.run(async () => {
-      const folderId = this.#deps.shared?.folderId ?? ''
-      await keepAheadOfMoves({ ...this.#deps, moved: this.#moved }, { folderId, rules: text })
-      await this.#moved.setRules(text)
+      await this.#keeper.setRules(text, this.#tree())
+      await this.#search()
       await this.#origins.follow()
       this.#text = text
       this.#ignores = ignoring(text)
@@ -206,6 +220,11 @@ export class Exclusions {
       this.needsScan = true
       if (this.areNew) await this.#forget()
     })
+  }
+
+  async #search(): Promise<void> {
+    await this.#keeper.search(this.#tree())
+    await this.#keeper.save()
   }
 
   /** Records that the whole disk has been processed under the current rules. */
@@ -314,8 +333,4 @@ export class Exclusions {
     }
     if (gone.length > 0) await index.write(gone)
   }
-}
-
-function hashOfRules(text: string): string {
-  return text === '' ? '' : Buffer.from(sha256(Buffer.from(text))).toString('base64url')
 }

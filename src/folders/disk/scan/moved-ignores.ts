@@ -1,21 +1,29 @@
 // Keeps files ignored when their rule no longer matches them, because their directory was moved on this machine or the
 // rule was updated ahead of a move.
+import { codeOf } from '../../../base/errors.ts'
+import { sha256 } from '../../../core/block.ts'
 import type { Table } from '../../../core/ports.ts'
+import { IgnoreKeeper, type LocalTree } from '../../ignore/keeper.ts'
 import type { Ignores } from '../../ignore/left-out.ts'
-import { type MovedPath, MovedPaths } from '../../ignore/moved-paths.ts'
-import { type ListLocal, MovedRules } from '../../ignore/moved-rules.ts'
+import type { MovedPath } from '../../ignore/moved-paths.ts'
+import type { RecordName, RecordStorage } from '../../ignore/records.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
-import type { UserFiles } from '../fs/user-files.ts'
+import type { FileStat, UserFiles } from '../fs/user-files.ts'
+import { closedIndex } from '../index/closed-index.ts'
 import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import type { Spellings } from '../unicode/spellings.ts'
 
-interface Deps {
+interface TreeDeps {
   files: UserFiles
   index: FileIndex
   root: Root
   spellings: Spellings
-  moved: MovedPaths
+  table: Table
+}
+
+interface Deps extends TreeDeps {
+  keeper: IgnoreKeeper
   ignores: Ignores
 }
 
@@ -26,40 +34,85 @@ export type Renamed = ReadonlyMap<string, { entry: IndexEntry }>
  * Loads the moved ignored paths. They are stored with `closedIndex`, to survive closing, moving or converting the
  * folder.
  */
-export function openMovedPaths(table: Table, folderId: string): MovedPaths {
-  const key = `disk/closed.${folderId}/moved-ignores`
-  return new MovedPaths(table.get(key), (value) => table.write([{ put: key, value }]))
+export function openKeeper({ table, index }: TreeDeps, folderId: string): IgnoreKeeper {
+  const keyOf = (name: RecordName): string => `disk/closed.${folderId}/${name}`
+  const storage: RecordStorage = {
+    read: (name) => table.get(keyOf(name)),
+    write: (records) => table.write(records.map(([name, value]) => ({ put: keyOf(name), value }))),
+  }
+
+  return new IgnoreKeeper(storage, (recorded, present) => {
+    if (recorded === present) return recorded
+
+    // Every release has stored a hash of the rules. An edited ignore file has its earlier version among the present ones.
+    const candidates = [recorded, present, ...present.split('\n\n')]
+    return candidates.find((rules) => hashOfRules(rules) === index.rules)
+  })
 }
 
-/** Adds the paths whose rules were updated for a move to `moved`. Call it before new `rules` take effect. */
-export async function keepAheadOfMoves(
-  deps: Omit<Deps, 'ignores'> & { table: Table },
-  { folderId, rules }: { folderId: string; rules: string },
-): Promise<void> {
-  const { files, index, root, table, moved } = deps
-  const key = `disk/closed.${folderId}/last-rules`
-  const before = Buffer.from(table.get(key) ?? []).toString()
-  if (before === rules) return
-  const list: ListLocal = async (directory) => {
-    const names = await namesIn(deps, directory)
-    const paths = names.map((name) => pathIn(directory, name)).filter((path) => index.get(path)?.item.type !== 'file')
-    const stats = await files.statAll(paths.map((path) => root.at(path)))
-    return stats.map((now, at) => ({ path: paths[at]!, isFolder: now instanceof Error || now?.kind === 'folder' }))
+export function hashOfRules(text: string): string {
+  return text === '' ? '' : Buffer.from(sha256(Buffer.from(text))).toString('base64url')
+}
+
+/** Make one for each search: it caches what the index has. */
+export function localTree(deps: TreeDeps, folderId: string): LocalTree {
+  const { files, index, root, table } = deps
+  let identities: Set<string> | undefined
+
+  return {
+    async list(directory) {
+      const names = await namesIn(deps, directory)
+      if (!names) return undefined
+
+      const paths = names.map((name) => pathIn(directory, name))
+      const others = paths.filter((path) => index.get(path)?.item.type !== 'file')
+      const stats = await files.statAll(others.map((path) => root.at(path)))
+      const directories = new Set(others.filter((_, at) => mayBeDirectory(stats[at])))
+
+      return paths.map((path) => ({ path, isFolder: directories.has(path) }))
+    },
+    async isShared(path) {
+      // After the folder was opened again or moved, its files are only in the closed index at first.
+      const entry = index.get(path) ?? closedIndex(table, folderId).get(path)
+      if (entry?.tag !== undefined) return true
+
+      // Holding back a shared entry that has just been renamed would delete it on the other machines.
+      const [now] = await files.statAll([root.at(path)])
+      if (!now || now instanceof Error || !hasIdentity(now)) return false
+
+      identities ??= new Set(index.all().flatMap(({ tag, stat }) => (tag === undefined ? [] : [identityOf(stat)])))
+      return identities.has(identityOf(now))
+    },
+    confirm: async () => void (await root.require()),
   }
-  await moved.update(await new MovedRules(before, rules).find(moved.all, list))
-  // The search finds nothing on a disk that was unmounted meanwhile, and must then be repeated.
-  if (before !== '') await root.require()
-  await table.write([{ put: key, value: Buffer.from(rules) }])
+}
+
+function hasIdentity({ fingerprint, isFingerprintWeak }: FileStat): boolean {
+  return !isFingerprintWeak && !fingerprint.startsWith('-')
+}
+
+function identityOf({ kind, fingerprint, sizeBytes, mtimeMs }: FileStat): string {
+  return kind === 'folder' ? fingerprint : `${fingerprint} ${sizeBytes} ${mtimeMs}`
+}
+
+function mayBeDirectory(stat: FileStat | Error | undefined): boolean {
+  return stat instanceof Error || stat?.kind === 'folder'
 }
 
 /** Adds the ignored paths of renamed directories to `moved`; true if it changed. Call it before sharing the renames. */
 export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean> {
-  const { files, root, index, moved, ignores } = deps
+  const { files, root, index, keeper, ignores } = deps
+  const { moved } = keeper
   if (!moved.mayApply || renamed.size === 0) return false
   const directories = await directoriesOf(deps, renamed)
   const [found, vacated] = [[] as MovedPath[], new Set<string>()]
   for (const [to, from] of directories) {
     const names = await namesIn(deps, to)
+    if (!names) {
+      await keeper.searchLater([to])
+      continue
+    }
+
     // Stop ignoring a path if the move has put a shared entry there in place of the ignored one.
     for (const name of names)
       if (moved.has(pathIn(to, name)) && index.get(pathIn(from, name))?.tag !== undefined) vacated.add(pathIn(to, name))
@@ -68,7 +121,7 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
     )
     for (const [at, now] of (await files.statAll(others.map((name) => root.at(pathIn(to, name))))).entries()) {
       const [old, path] = [pathIn(from, others[at]!), pathIn(to, others[at]!)]
-      const isFolder = !(now instanceof Error) && now?.kind === 'folder'
+      const isFolder = mayBeDirectory(now)
       if (moved.has(old) && !(await root.has(old))) vacated.add(old)
       const kept = moved.after(old, path, isFolder)
       if (kept) found.push(kept)
@@ -79,10 +132,14 @@ export async function keepIgnored(deps: Deps, renamed: Renamed): Promise<boolean
   return await moved.update(found, ({ path }) => !vacated.has(path))
 }
 
-/** The names in a directory, as a scan spells them; none if it cannot be listed. */
-async function namesIn({ files, root, spellings }: Omit<Deps, 'ignores'>, directory: string): Promise<string[]> {
-  const { names } = await files.list(root.at(directory)).catch(() => ({ names: [] }))
-  return names.map((name) => spellings.listed(directory, name))
+/** The names in a directory, as a scan spells them. None if it is missing, and undefined if it is unreadable. */
+async function namesIn({ files, root, spellings }: TreeDeps, directory: string): Promise<string[] | undefined> {
+  try {
+    const { names } = await files.list(root.at(directory))
+    return names.map((name) => spellings.listed(directory, name))
+  } catch (error) {
+    return codeOf(error) === 'NOT_FOUND_PATH' ? [] : undefined
+  }
 }
 
 /** Maps renamed directories' new paths to their old ones. Without stable inodes, only their files reveal the move. */

@@ -447,7 +447,14 @@ export class Scanner {
   /** Filters out paths that were ignored until their directory was renamed. */
   async #withoutMovedIgnores(read: readonly Read[], renamed: ReadonlyMap<string, Origin>): Promise<readonly Read[]> {
     const { mode, exclusions } = this.#deps
-    if (mode === 'receive' || !(await exclusions.follow(renamed))) return read
+    if (mode === 'receive') return read
+
+    const hasFollowed = await exclusions.follow(renamed)
+    const added = read.filter(({ inspected, item }) => item && !renamed.has(inspected.path))
+    const entries = added.map(({ inspected, item }) => ({ path: inspected.path, isFolder: item?.type === 'folder' }))
+    const hasHeldBack = await exclusions.screen(entries)
+    if (!hasFollowed && !hasHeldBack) return read
+
     return read.filter(({ inspected, item }) => !exclusions.matchesRule(inspected.path, item?.type === 'folder'))
   }
 

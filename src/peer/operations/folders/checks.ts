@@ -103,7 +103,7 @@ const explanations: Record<Loss | 'syncthing rules' | 'evicted' | 'left behind' 
   'left behind':
     'it is ignored and has not moved with its directory, because it is in use, or its new path is taken or not ignored; add an ignore rule for the new path before you move it, or it will be shared',
   'ignored before':
-    "it is not shared, because its ignore rule names another directory since a move or an edit of the rule; make the two match, or add '!' and this path to .potluckignore to share it",
+    "it is not shared, because an ignore rule for another directory may be meant for it, as after a move or an edit of the rule; make the two match, or add '!' and this path to .potluckignore to share it",
   evicted:
     'iCloud has evicted it from this lean folder; unless another machine has it, it has no copy until you download it',
   'special mode': 'its setuid, setgid or sticky bit is not shared',

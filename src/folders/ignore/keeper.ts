@@ -1,0 +1,193 @@
+// Finds the local paths that must stay ignored when the rules change. Where a lost record or an unreadable directory
+// leaves that unknown, it holds back every unshared path that a rule would match after a move of its directory.
+// Synchronized directories and mounts both use it.
+import { posix } from 'node:path'
+import { type MovedPath, MovedPaths } from './moved-paths.ts'
+import { type LocalEntry, MovedRules } from './moved-rules.ts'
+import { IgnoreRecords, type RecordStorage } from './records.ts'
+
+export interface LocalTree {
+  /** Lists a directory. Empty if it is missing, and undefined if it is unreadable. */
+  list(directory: string): Promise<LocalEntry[] | undefined>
+  isShared(path: string): Promise<boolean>
+  /** Throws if the listings may have been of a disk that was unmounted. */
+  confirm?(): Promise<void>
+}
+
+/** The last rules, from other evidence and a record that has no checksum. Undefined if they are unknown. */
+export type InferRules = (recorded: string, present: string) => string | undefined
+
+/** A move follows the edit of its rules soon, so only so many edits are remembered. */
+const editsMax = 4
+
+export class IgnoreKeeper {
+  readonly moved: MovedPaths
+  readonly #records: IgnoreRecords
+  readonly #infer: InferRules
+  /** Undefined before the first `setRules`. */
+  #rules: string | undefined
+  #isSaved: boolean
+  /** One for each of the records' `edits`. */
+  #updates: MovedRules[]
+
+  constructor(storage: RecordStorage, infer: InferRules) {
+    const records = new IgnoreRecords(storage)
+    this.#records = records
+    this.#infer = infer
+    this.#updates = records.edits.map(({ before, after }) => new MovedRules(before, after))
+    this.#isSaved = records.state !== 'damaged'
+    this.moved = new MovedPaths(records.get('moved-ignores'), (bytes) => this.#saveMoved(bytes))
+
+    const isLost = records.state === 'damaged' || (records.state === 'unchecked' && this.moved.wasDamaged)
+    if (isLost) records.unsearched = new Set([''])
+  }
+
+  get needsSearch(): boolean {
+    return this.#records.unsearched.size > 0
+  }
+
+  /** Call it before new rules (see `rulesText`) take effect, and then call `search` and `save`. */
+  async setRules(rules: string, tree: LocalTree): Promise<void> {
+    const before = this.#rules ?? this.#lastRules(rules)
+    this.#rules = before ?? ''
+    if (before === undefined) this.#records.unsearched = new Set([''])
+
+    const update = new MovedRules(before ?? rules, rules)
+    const { found, unreadable } = await walk(update, [''], tree, async ({ path, isFolder }) =>
+      update.targetsOf(path, isFolder).map((origin) => ({ path, origin, isFolder })),
+    )
+    await this.searchLater(unreadable)
+    await this.moved.update([...update.originsFor(this.moved.all), ...found])
+
+    if (!update.isEmpty) {
+      this.#records.edits = [...this.#records.edits, { before: this.#rules, after: rules }].slice(-editsMax)
+      this.#updates = [...this.#updates, update].slice(-editsMax)
+    }
+
+    await this.moved.setRules(rules)
+    const lacksChecksum = this.#records.state === 'unchecked' && rules !== ''
+    if (before !== rules || lacksChecksum) this.#isSaved = false
+    this.#rules = rules
+  }
+
+  /** Records directories whose ignored paths cannot be determined now. */
+  async searchLater(directories: readonly string[]): Promise<void> {
+    if (directories.length === 0) return
+
+    this.#records.unsearched = this.#records.unsearched.union(new Set(directories))
+    await this.#records.save(this.#rulesRecord())
+  }
+
+  /** Holds back the doubtful paths in the directories that have become readable. */
+  async search(tree: LocalTree): Promise<void> {
+    const { unsearched } = this.#records
+
+    const readable = new Set<string>()
+    let hasMoved = false
+    for (const directory of unsearched) {
+      const entries = await tree.list(directory)
+      if (entries) readable.add(directory)
+      hasMoved ||= entries?.length === 0
+    }
+    if (readable.size === 0) return
+
+    const anyUpdate = new MovedRules(undefined, this.#rules!)
+    const starts = hasMoved ? [''] : [...readable]
+    const { found, unreadable } = await walk(anyUpdate, starts, tree, (entry) => this.#doubtsOf(entry, anyUpdate, tree))
+    await this.moved.update(found)
+
+    this.#records.unsearched = this.#records.unsearched.difference(readable).union(new Set(unreadable))
+    this.#isSaved = false
+  }
+
+  /**
+   * Holds back new entries that no search has seen: those in an unreadable directory, and those created between the
+   * update of their rule and the move. True if there were any.
+   */
+  async screen(entries: readonly LocalEntry[], tree: Pick<LocalTree, 'isShared'>): Promise<boolean> {
+    if (this.#rules === undefined) return false
+
+    const found: MovedPath[] = []
+    for (const update of this.#updates)
+      for (const entry of entries)
+        for (const doubt of await this.#doubtsOf(entry, update, tree)) {
+          const hasMoved = await tree.isShared(posix.dirname(doubt.origin))
+          if (!hasMoved) found.push(doubt)
+        }
+
+    const prefixes = Array.from(this.#records.unsearched, (directory) => directory && `${directory}/`)
+    const inside = entries.filter(({ path }) => prefixes.some((prefix) => path.startsWith(prefix)))
+    if (inside.length > 0) {
+      const anyUpdate = new MovedRules(undefined, this.#rules)
+      for (const entry of inside) found.push(...(await this.#doubtsOf(entry, anyUpdate, tree)))
+    }
+
+    const added = found.filter(({ path }) => !this.moved.has(path))
+    return added.length > 0 && (await this.moved.update(added))
+  }
+
+  /** Stores the rules and the end of a search. If that fails, the next start repeats the work. */
+  async save(): Promise<void> {
+    if (this.#isSaved) return
+
+    await this.#records.save(this.#rulesRecord())
+    this.#isSaved = true
+  }
+
+  async #doubtsOf(
+    { path, isFolder }: LocalEntry,
+    update: MovedRules,
+    tree: Pick<LocalTree, 'isShared'>,
+  ): Promise<MovedPath[]> {
+    const doubts = update.targetsOf(path, isFolder).flatMap((origin) => this.moved.after(origin, path, isFolder) ?? [])
+
+    return doubts.length === 0 || (await tree.isShared(path)) ? [] : doubts
+  }
+
+  #saveMoved(bytes: Uint8Array): Promise<void> {
+    return this.#records.save(['moved-ignores', bytes], this.#rulesRecord())
+  }
+
+  /** Every write includes this record, so that a damaged one never gets a valid checksum. */
+  #rulesRecord(): ['last-rules', Uint8Array] {
+    const rules = this.#rules ?? this.#lastRules('')
+    if (rules === undefined) this.#records.unsearched = new Set([''])
+
+    return ['last-rules', Buffer.from(rules ?? '')]
+  }
+
+  #lastRules(present: string): string | undefined {
+    const { state } = this.#records
+    if (state === 'damaged') return undefined
+
+    const recorded = Buffer.from(this.#records.get('last-rules') ?? []).toString()
+    return state === 'intact' ? recorded : this.#infer(recorded, present)
+  }
+}
+
+/** Collects the results of `keep` below `starts`, except inside the directories that are kept or ignored. */
+async function walk(
+  rules: MovedRules,
+  starts: readonly string[],
+  tree: LocalTree,
+  keep: (entry: LocalEntry) => Promise<MovedPath[]>,
+): Promise<{ found: MovedPath[]; unreadable: string[] }> {
+  const found: MovedPath[] = []
+  const unreadable: string[] = []
+  if (rules.isEmpty) return { found, unreadable }
+
+  const directories = new Set(starts)
+  for (const directory of directories) {
+    const entries = await tree.list(directory)
+    if (!entries) unreadable.push(directory)
+
+    for (const entry of entries ?? []) {
+      const kept = await keep(entry)
+      found.push(...kept)
+      if (entry.isFolder && kept.length === 0 && !rules.skips(entry.path)) directories.add(entry.path)
+    }
+  }
+  await tree.confirm?.()
+
+  return { found, unreadable }
+}

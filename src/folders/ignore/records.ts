@@ -1,0 +1,80 @@
+// Stores what a directory or mount remembers about its ignore rules, with checksums. They are in a record of their own,
+// so that a missing record is noticed too.
+import { sameBytes } from '../../base/bytes.ts'
+import { Turns } from '../../base/turns.ts'
+import { sha256 } from '../../core/block.ts'
+import { list, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import { invalid } from '../errors.ts'
+import { decoded } from '../registry/definitions.ts'
+
+const checkedNames = ['last-rules', 'moved-ignores'] as const
+type CheckedName = (typeof checkedNames)[number]
+export type RecordName = CheckedName | 'ignore-check'
+
+export interface RecordStorage {
+  read(name: RecordName): Uint8Array | undefined
+  /** Durable when it resolves. Writes the records together, or else in order. */
+  write(records: [RecordName, Uint8Array][]): Promise<void>
+}
+
+const any = Number.POSITIVE_INFINITY
+const edit = row('edit', { before: text('rules', any), after: text('rules', any) })
+const check = row('check', {
+  sums: text('checksums', any),
+  unsearched: list('list of paths', text('path', any), any),
+  edits: list('list of edits', edit, any),
+})
+const checks = message(check, { refuse: invalid })
+
+export class IgnoreRecords {
+  /** How the records were found. `unchecked`: they are new, or from before potluck 0.6.0. */
+  readonly state: 'intact' | 'unchecked' | 'damaged'
+  /** The directories that may have ignored paths which are not recorded. Every `save` stores them. */
+  unsearched: ReadonlySet<string>
+  /** The latest edits that updated rules for a move. Every `save` stores them. */
+  edits: readonly TypeOf<typeof edit>[]
+  readonly #storage: RecordStorage
+  readonly #turns = new Turns()
+  #contents: ReadonlyMap<CheckedName, Uint8Array | undefined>
+
+  constructor(storage: RecordStorage) {
+    this.#storage = storage
+    this.#contents = new Map(checkedNames.map((name) => [name, storage.read(name)]))
+
+    const saved = storage.read('ignore-check')
+    const [found] = saved ? decoded(checks, saved) : []
+
+    if (!saved) this.state = 'unchecked'
+    else this.state = found && found.sums === sumsOf(this.#contents, found) ? 'intact' : 'damaged'
+
+    const trusted = this.state === 'intact' ? found : undefined
+    this.unsearched = new Set(trusted?.unsearched)
+    this.edits = trusted?.edits ?? []
+  }
+
+  get(name: CheckedName): Uint8Array | undefined {
+    return this.#contents.get(name)
+  }
+
+  save(...records: [CheckedName, Uint8Array][]): Promise<void> {
+    return this.#turns.run(async () => {
+      const changed = records.filter(([name, bytes]) => !sameBytes(bytes, this.get(name) ?? new Uint8Array()))
+      const contents = new Map([...this.#contents, ...changed])
+      const notes = { unsearched: [...this.unsearched], edits: [...this.edits] }
+      const saved = checks.encode({ ...notes, sums: sumsOf(contents, notes) })
+
+      await this.#storage.write([...changed, ['ignore-check', saved]])
+      this.#contents = contents
+    })
+  }
+}
+
+function sumsOf(
+  contents: ReadonlyMap<CheckedName, Uint8Array | undefined>,
+  { unsearched, edits }: Omit<TypeOf<typeof check>, 'sums'>,
+): string {
+  const sums = checkedNames.map((name) => sha256(contents.get(name) ?? new Uint8Array()))
+  sums.push(sha256(checks.encode({ sums: '', unsearched, edits })))
+
+  return Buffer.concat(sums).toString('base64url')
+}
