@@ -25,11 +25,14 @@ for (const role of ['whole', 'lean'])
     const late = fileOf('late', 200_000)
     const hidden = owner.program.folder.store.hide(late.cid)
     const waiting = []
+    let sealed
     const { want } = Session.prototype
     t.mock.method(Session.prototype, 'want', function (cid, ...rest) {
       const send = () => want.call(this, cid, ...rest)
-      if (owner.program.store.aliases.get(cid)?.hidden.equals(hidden)) waiting.push(send)
-      else send()
+      if (!owner.program.store.aliases.get(cid)?.hidden.equals(hidden)) return send()
+
+      sealed = cid
+      waiting.push(send)
     })
     await call(owner.program.put('late', late.bytes))
     await cluster.time.run(20_000)
@@ -49,7 +52,10 @@ for (const role of ['whole', 'lean'])
       'ROLE_REFUSED',
       'read',
     ])
-    assert.ok(owner.peer.machine.sentBytes - sentBytes < late.bytes.length)
+    // Before it releases its copy, a holder samples one encrypted block to prove that others have theirs.
+    const samples = role === 'whole' ? 1 : 0
+    assert.ok(owner.peer.machine.sentBytes - sentBytes < (samples + 1) * late.bytes.length)
+    assert.ok(!reader.holds(sealed) && !reader.program.folder.store.has(late.cid))
 
     await call(owner.program.peer.folders.grant(name, reader.peer.peer))
     await cluster.time.run(60_000)
