@@ -1,6 +1,7 @@
 // A revoked reader keeps what it has, and fetches nothing more. Whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Pool } from '../../../src/content/pins/pool.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
 import { Session } from '../../../src/network/exchange/fetch-session.ts'
 import { fileOf, worldOf } from '../../content/pool/world.ts'
@@ -40,6 +41,8 @@ for (const role of ['whole', 'lean'])
     await cluster.time.run(1_000)
     assert.ok(waiting.length > 0)
 
+    // The groups go on naming the reader as a preferred holder, as they do until their records can be written.
+    t.mock.method(Pool.prototype, 'resign', async () => {})
     await call(owner.program.peer.folders.revoke(name, reader.peer.peer))
     await cluster.time.run(1_000)
     const { sentBytes } = owner.peer.machine
@@ -52,9 +55,7 @@ for (const role of ['whole', 'lean'])
       'ROLE_REFUSED',
       'read',
     ])
-    // Before it releases its copy, a holder samples one encrypted block to prove that others have theirs.
-    const samples = role === 'whole' ? 1 : 0
-    assert.ok(owner.peer.machine.sentBytes - sentBytes < (samples + 1) * late.bytes.length)
+    assert.ok(owner.peer.machine.sentBytes - sentBytes < late.bytes.length)
     assert.ok(!reader.holds(sealed) && !reader.program.folder.store.has(late.cid))
 
     await call(owner.program.peer.folders.grant(name, reader.peer.peer))
