@@ -130,6 +130,14 @@ export class AllFolders implements AsyncDisposable {
     return joinReads(await Promise.all(sets.map((folders) => folders.known(options))))
   }
 
+  /**
+   * The record of a plain folder, even a removed one. The lookup reveals the name to other members. Throws
+   * if too few of them answer.
+   */
+  plainRecord(name: string, options: Abortable): Promise<Definition | undefined> {
+    return this.#records.get(name, options)
+  }
+
   /** True if the members know a plain folder of this name. Throws QUORUM_UNAVAILABLE. */
   async isPlain(name: string, options: Abortable): Promise<boolean> {
     return requireConclusive(await this.#plainDefinition(name, options)) !== undefined
@@ -277,7 +285,7 @@ export class AllFolders implements AsyncDisposable {
 
   /**
    * Resolves a name or ID among the open folders. Of several with one name, a folder with a directory is preferred. If
-   * that does not decide, the plain folder wins, because access keys and links refer to it by name.
+   * that does not decide, the plain folder wins, because clients with access keys ask for it by name.
    */
   #openRoute(name: string): Route | undefined {
     const id = plainIdIn(name)

@@ -34,9 +34,17 @@ const definition = map('folder', {
   origin: maybe(origin),
   /** Set if the folder was made private. A machine thus learns of its removal and of its successor together. */
   converted: maybe(converted),
+  /** When the folder was created. Absent before potluck 0.6.0. */
+  createdMs: maybe(count('time')),
 })
 export const definitions = message(definition, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
-export type Defined = { id: string; keepMs: number; origin?: Origin | undefined; converted?: Converted | undefined }
+export type Defined = {
+  id: string
+  keepMs: number
+  origin?: Origin | undefined
+  converted?: Converted | undefined
+  createdMs?: number | undefined
+}
 
 const renamed = map('new name', { name: text('name', limits.recordKeyBytesMax), isMerged: flag })
 export type Renamed = TypeOf<typeof renamed>
@@ -49,6 +57,8 @@ export interface Definition {
   ids: string[]
   keepMs: number
   origin: Origin | undefined
+  /** When the folder was created, if that is known. */
+  createdMs: number | undefined
   /** Unrelated folders that were shared under this name later, and are about to be renamed. */
   rivals: (Defined & { author: PeerId })[]
   /** The folder has been removed, or made private. */
@@ -96,12 +106,30 @@ export function definitionOf(
     ids: [...new Set(own.map(({ id }) => id))].sort(),
     keepMs: Math.max(0, ...own.map(({ keepMs }) => keepMs)),
     origin: own[0]?.origin,
+    createdMs: creationOf(own),
     rivals: others.filter(({ id }, at) => others.findIndex((other) => other.id === id) === at),
     isEnded,
     converted,
     version: context,
     authors: siblings.map(({ author }) => author),
   }
+}
+
+function creationOf(values: readonly Defined[]): number | undefined {
+  // An origin without entries is no evidence, because joining a cluster writes one too.
+  const times = values.flatMap(({ createdMs, origin }) => createdMs ?? (origin?.hasEntries ? origin.atMs : []))
+
+  return times.length > 0 ? Math.min(...times) : undefined
+}
+
+/**
+ * The IDs that a link or access key from before potluck 0.6.0 gives access to. It stores only the folder's name, which
+ * cannot mean a folder that was created later.
+ */
+export function idsMeantAt(madeMs: number, folder: Definition | undefined): string[] {
+  if (!folder) return []
+
+  return (folder.createdMs ?? 0) <= Math.ceil(madeMs) ? folder.ids : []
 }
 
 /**

@@ -246,7 +246,8 @@ export class Folders implements AsyncDisposable {
       const id = given ?? Buffer.from(random.bytes(12)).toString('base64url')
       if (this.guard.hasRoles) await this.#deps.pins.history.statePeriod(id, keepMs, { signal })
       const origin = request.path === undefined ? undefined : this.names.origin(hasEntries)
-      await records.set(name, { id, keepMs, origin }, replacedBySharing(known), { signal })
+      const createdMs = Math.max(0, Math.floor(this.#deps.clock.nowMs()))
+      await records.set(name, { id, keepMs, origin, createdMs }, replacedBySharing(known), { signal })
       return await this.#begin({ ...request, id, keepMs }, [id], { isNew: true })
     })
   }

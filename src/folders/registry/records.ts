@@ -85,6 +85,7 @@ const ended = map('ended folder', {
   states,
   /** How long the removed folder keeps its copies before its time in the trash begins. */
   sparedMs: maybe(count('time')),
+  createdMs: maybe(count('time')),
 })
 export type Ended = TypeOf<typeof ended>
 const endings = message(ended, { bytesMax: limits.recordValueBytesMax, refuse: invalid })
@@ -219,12 +220,13 @@ export class FolderRecords {
    */
   async set(
     name: string,
-    { id, keepMs, origin, converted }: Defined,
+    { id, keepMs, origin, converted, createdMs }: Defined,
     before: string | undefined,
     options: Abortable = {},
   ): Promise<void> {
     const context = before ?? nothingSeen
-    await this.#records.put(keyOf(name), definitions.encode({ id, keepMs, origin, converted }), { ...options, context })
+    const value = definitions.encode({ id, keepMs, origin, converted, createdMs })
+    await this.#records.put(keyOf(name), value, { ...options, context })
   }
 
   /** The new name of a folder that was renamed or merged. Returns `unreached` if too few members answered to tell. */

@@ -26,7 +26,7 @@ export class FolderTrash {
   }
 
   /** Records a folder's last states. Call it before removing the folder, because machines then remove their heads. */
-  async add({ name, ids, keepMs }: Definition, { sparedMs, ...options }: EndOptions): Promise<void> {
+  async add({ name, ids, keepMs, createdMs }: Definition, { sparedMs, ...options }: EndOptions): Promise<void> {
     const { records, store, clock } = this.#deps
     const states = new Set<string>()
     for (const id of ids) {
@@ -35,7 +35,8 @@ export class FolderTrash {
       for (const state of [keptState(store.pins, id), ...published, ...kept]) if (state) states.add(state.toString())
     }
     const atMs = Math.max(0, Math.round(clock.nowMs()))
-    if (states.size > 0) await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs }, options)
+    if (states.size > 0)
+      await records.setEnded({ name, ids, keepMs, atMs, states: [...states], sparedMs, createdMs }, options)
     if (this.#guard.hasRoles) for (const id of ids) await this.#deps.pins.history.releaseFolder(id, options)
   }
 
@@ -63,7 +64,7 @@ export class FolderTrash {
    */
   async restore(ended: Ended, options: Abortable): Promise<void> {
     const { records, pins } = this.#deps
-    const { name, ids, keepMs, states } = ended
+    const { name, ids, keepMs, states, createdMs } = ended
     this.#guard.requireRight('restoreFolder')
     const known = await records.get(name, options)
     if (known?.ids.some((id) => !ids.includes(id)))
@@ -72,7 +73,7 @@ export class FolderTrash {
         `another folder is called '${name}' now; remove that folder before restoring this one`,
       )
     if (this.#guard.hasRoles) for (const id of ids) await pins.history.retainFolder(id, options)
-    for (const id of ids) await records.set(name, { id, keepMs }, known?.version, options)
+    for (const id of ids) await records.set(name, { id, keepMs, createdMs }, known?.version, options)
     // List the last states as pinned, so that any machine that opens the folder merges them, even if it never had the
     // folder.
     await records.setPinned(ids[0]!, states, options)

@@ -1,7 +1,6 @@
 // The access keys of the cluster: creating, listing and removing them, and finding the key of a request.
 
 import { timingSafeEqual } from 'node:crypto'
-import * as commands from '../../advice/commands.ts'
 import type { UiOptions } from '../../api/devices.ts'
 import type { KeyInfo } from '../../api/keys.ts'
 import type { PeerKeys } from '../../api/operations.ts'
@@ -24,12 +23,12 @@ import {
 import { limits } from '../../core/limits.ts'
 import { requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
-import { FoldersError } from '../../folders/errors.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { isMachineName } from '../home/config.ts'
 import type { Components } from '../node/assemble.ts'
 import type { Operations } from '../operations/in-flight.ts'
+import { foldersNamed, presentFolders, replacementIn, unlimited, withPlainIds } from './folders.ts'
 import { freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
 import {
   adminKeyContext,
@@ -110,7 +109,9 @@ export class AccessKeys implements PeerKeys {
       const name = given ?? freeName('phone', [...names, ...taken])
       const asked = await this.#termsOf(name, { folders, readOnly, signal })
       requireRoom(names, name)
-      const terms = { ...asked, folders: asked.folders ?? (await this.#plainFolders(signal)) }
+      const terms = asked.folders
+        ? asked
+        : { ...asked, ...(await presentFolders(this.#deps.needFolders(), { signal })) }
       return { terms, folderNames: this.#folderNames(terms) }
     })
   }
@@ -145,12 +146,13 @@ export class AccessKeys implements PeerKeys {
   }
 
   list: PeerKeys['list'] = (options = {}) => {
-    const infos = async (signal: AbortSignal): Promise<Concluded<KeyInfo[]>> =>
-      mapRead(await this.#all({ signal }), (all) =>
-        all.map((known) => this.#infoOf(known)).sort((a, b) => a.name.localeCompare(b.name)),
-      )
+    const byName = (a: Known, b: Known): number => a.key.name.localeCompare(b.key.name)
+    const sorted = async (signal: AbortSignal): Promise<Concluded<Known[]>> =>
+      mapRead(await this.#all({ signal }), (all) => all.toSorted(byName))
+    const infoOf = (known: Known, signal: AbortSignal): Promise<KeyInfo> => this.#checkedInfoOf(known, { signal })
+
     return this.#deps.operations.stream(options, async function* (signal) {
-      yield* itemsOf(await infos(signal), options)
+      for (const known of itemsOf(await sorted(signal), options)) yield await infoOf(known, signal)
     })
   }
 
@@ -169,7 +171,7 @@ export class AccessKeys implements PeerKeys {
     this.#deps.operations.run(options, async (signal) => {
       const { ledger, keys, envelopes, members } = this.#deps.needMember()
       const known = await this.#named(name, { signal })
-      const { key, maker } = known
+      const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
       if (!this.#endingOf(known)) return { ...this.#infoOf(known), changed: false }
       if (key.isAdmin || key.isDevice)
         throw invalid(
@@ -260,7 +262,10 @@ export class AccessKeys implements PeerKeys {
     const cached = cache.get(id)
     if (cached && nowMs < cached.untilMs) return cached.known
     // If the record cannot be read, keep using the cached key, just as an offline owner of the record uses its copy.
-    const known = this.#read(id).then(knownIn, (error: unknown) => cached?.known ?? Promise.reject(error))
+    const known = this.#read(id)
+      .then(knownIn)
+      .then((found) => found && withPlainIds(this.#deps.needFolders, found))
+      .catch((error: unknown) => cached?.known ?? Promise.reject(error))
     cache.set(id, { known, untilMs: nowMs + keyLimits.cachedMs })
     // Do not cache a miss: a key that another machine has just created must work at once.
     const forget = (): void => void cache.delete(id)
@@ -327,6 +332,13 @@ export class AccessKeys implements PeerKeys {
     return typeof grant === 'string' ? { ...info, problem: refusals[grant] } : info
   }
 
+  async #checkedInfoOf(known: Known, options: Abortable): Promise<KeyInfo> {
+    const info = this.#infoOf(known)
+    const problem = info.problem ?? (await replacementIn(this.#deps.needFolders, known, options))
+
+    return problem === undefined ? info : { ...info, problem }
+  }
+
   #folderNames({ folders }: KeyTerms): string[] | null {
     const { keys } = this.#deps.needMember()
     return folders?.map((folder) => keys.nameOf(folder) ?? folder) ?? null
@@ -346,8 +358,8 @@ export class AccessKeys implements PeerKeys {
         `the name of a key must consist of letters, digits and punctuation, and have at most ${limits.machineNameBytesMax} bytes`,
       )
     if (typeof readOnly !== 'boolean') throw invalid('readOnly must be true or false')
-    const named = folders === undefined ? undefined : await this.#foldersNamed(folders, signal)
-    return { name, folders: named, isReadOnly: readOnly }
+    const named = folders === undefined ? unlimited : await foldersNamed(this.#deps.needFolders(), folders, { signal })
+    return { name, ...named, isReadOnly: readOnly }
   }
 
   async #add(
@@ -370,29 +382,6 @@ export class AccessKeys implements PeerKeys {
     }
     await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
     return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
-  }
-
-  /** The names of all plain folders, or undefined if there are none. */
-  async #plainFolders(signal: AbortSignal): Promise<string[] | undefined> {
-    const all = requireConclusive(await this.#deps.needFolders().plain.known({ signal })).map(({ name }) => name)
-    if (all.length > keyLimits.foldersMax)
-      throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
-    return all.length > 0 ? all : undefined
-  }
-
-  async #foldersNamed(typed: readonly string[], signal: AbortSignal): Promise<string[]> {
-    const folders = this.#deps.needFolders()
-    if (!Array.isArray(typed) || typed.length === 0 || typed.length > keyLimits.foldersMax)
-      throw invalid(`a key can be limited to between 1 and ${keyLimits.foldersMax} folders`)
-    const found = new Set<string>()
-    for (const name of typed.map((one) => String(one).normalize('NFC'))) {
-      const id = (await folders.privateOf(name, { signal }))?.id
-      const folder = id ?? (!isPrivateId(name) && (await folders.plainName(name, { signal })))
-      if (!folder)
-        throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
-      found.add(folder)
-    }
-    return [...found]
   }
 }
 

@@ -42,10 +42,18 @@ const stored = map('access key', {
   isAdmin: maybe(flag),
   /** An admin took the key over with `key keep`. The machine that created it may still know its secret. */
   isKept: maybe(flag),
+  /** The IDs of the plain folders among `folders`. Absent before potluck 0.6.0. */
+  plainIds: maybe(
+    list(
+      'list of IDs',
+      text('ID', limits.folderWriterCharactersMax),
+      keyLimits.foldersMax * limits.recordSiblingsHeldMax,
+    ),
+  ),
 })
 export type StoredKey = TypeOf<typeof stored>
 /** What a key is called and what it allows. */
-export type KeyTerms = Pick<StoredKey, 'name' | 'folders' | 'isReadOnly'>
+export type KeyTerms = Pick<StoredKey, 'name' | 'folders' | 'plainIds' | 'isReadOnly'>
 export const storedKeys = message(stored, {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what) => new NodeError('TOKEN_INVALID', `the record of an access key has ${what}`),
@@ -65,6 +73,24 @@ export interface Grant {
    * Maps each allowed folder (by name, or by ID if private) to whether it is writable. Undefined: all plain folders.
    */
   readonly folders: ReadonlyMap<string, boolean> | undefined
+  /** The IDs of the plain folders among `folders`. Another folder that takes one of their names is not allowed. */
+  readonly plainIds?: readonly string[] | undefined
+}
+
+/**
+ * The ID for a folder that a key creates, which keeps the first half of `randomId`. Every member can tell from it that
+ * the folder belongs to the key, so a client can delete its bucket and create it again.
+ */
+export function ownFolderId(keyId: string, randomId: string): string {
+  const salt = randomId.slice(0, 8)
+  const mark = sha256(Buffer.from(`potluck bucket 1\n${keyId}\n${salt}`))
+
+  return salt + Buffer.from(mark).toString('base64url', 0, 6)
+}
+
+/** Whether a plain folder is one that the key was made for, or has created itself. */
+export function isBoundTo({ id, plainIds }: Pick<Grant, 'id' | 'plainIds'>, folderIds: readonly string[]): boolean {
+  return !plainIds || folderIds.some((one) => plainIds.includes(one) || one === ownFolderId(id, one))
 }
 
 /** The ID is derived from the secret, so that a key's record can be found from a bearer token alone. */
@@ -143,7 +169,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
     isAppendOnly: key.isAppendOnly === true,
     isAdmin: hasAdminRights(state, known),
   }
-  return { id, name: key.name, secret: secret.text, ...allowed, folders }
+  return { id, name: key.name, secret: secret.text, ...allowed, folders, plainIds: key.plainIds }
 }
 
 export const onlyReads = (key: StoredKey): boolean => key.isReadOnly && !key.isAppendOnly

@@ -6,6 +6,7 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PeerFolders } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
+import type { Random } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
 import { addStream } from '../../content/files/add/add.ts'
 import { type ReadOptions, readFile } from '../../content/files/read/read.ts'
@@ -16,11 +17,12 @@ import { Block, CoreError, codecs } from '../../core/block.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import type { Table } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
 import { oldestEndMs } from '../../folders/map/trees.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
-import type { Grant } from '../access-keys/record.ts'
+import { type Grant, isBoundTo, ownFolderId } from '../access-keys/record.ts'
 import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
@@ -34,6 +36,7 @@ export interface ServedFoldersDeps {
   needFolders: () => AllFolders
   needOnline: () => Online
   collectSoon: () => void
+  random: Random
   home: { readonly path: string; space(): Promise<DiskSpace> }
   store: Pick<Store, 'table' | 'disks'>
 }
@@ -79,8 +82,17 @@ export class ServedFolders {
   async names(grant: Grant, options: Abortable): Promise<string[]> {
     const names = new Set<string>()
     for (const { name, ids } of requireConclusive(await this.#deps.needFolders().known(options)))
-      if (covers(grant, ids.find(isPrivateId) ?? name)) names.add(name)
+      if (coversFolder(grant, name, ids)) names.add(name)
     return [...names].sort()
+  }
+
+  /** Whether a key can read the plain folder of this name, which need not be open here. */
+  async coversPlain(grant: Grant, name: string, options: Abortable): Promise<boolean> {
+    if (!covers(grant, name)) return false
+
+    const folders = this.#deps.needFolders()
+    const folder = folders.plain.get(name) ?? (await folders.plainRecord(name, options))
+    return isBoundTo(grant, folder?.ids ?? [])
   }
 
   /**
@@ -92,8 +104,9 @@ export class ServedFolders {
     { name, private: isPrivate = false }: { name: string; private?: boolean | undefined },
   ): boolean {
     const open = this.#deps.needFolders().all()
-    const ids = open.flatMap(({ options }) => (options.name === name && isPrivateId(options.id) ? [options.id] : []))
-    return isPrivate ? ids.length > 0 && ids.every((id) => covers(grant, id)) : covers(grant, name)
+    const meant = open.filter((folder) => folder.options.name === name && folder.isPrivate === isPrivate)
+
+    return meant.length > 0 && meant.every(({ ids }) => coversFolder(grant, name, ids))
   }
 
   /**
@@ -103,8 +116,9 @@ export class ServedFolders {
   ifOpen(grant: Grant | undefined, name: string): OpenFolder | undefined {
     const folder = this.#deps.needFolders().get(name)
     if (!folder) return undefined
-    const { options } = folder
-    return covers({ folders: grant?.folders }, isPrivateId(options.id) ? options.id : options.name) ? folder : undefined
+
+    const isCovered = grant ? coversFolder(grant, folder.options.name, folder.ids) : !folder.isPrivate
+    return isCovered ? folder : undefined
   }
 
   /**
@@ -117,11 +131,26 @@ export class ServedFolders {
     const folder = await folders.attach(name, signal)
     const { id, mode } = folder.options
     requireUse(grant, isPrivateId(id) ? id : folder.options.name, use, name)
+    await this.#requireBound(grant, folder, { signal })
     if (use === 'write' || folder.access === 'none') folder.requireRunning()
     if (use === 'write' && mode !== 'both') throw refused(`the folder '${name}' is ${mode}-only on this machine`)
     if (!this.#caughtUp.has(folder)) await folder.catchUp(signal)
     this.#caughtUp.add(folder)
     return folder
+  }
+
+  /** Throws ROLE_REFUSED if the key was made for another folder of this name. */
+  async #requireBound(grant: Grant, folder: OpenFolder, options: Abortable): Promise<void> {
+    const { id, name } = folder.options
+    if (coversFolder(grant, name, folder.ids)) return
+
+    // Just after a start, a merged folder does not know its other IDs yet.
+    const record = folder.isPrivate ? undefined : await this.#deps.needFolders().plainRecord(name, options)
+    if (record?.ids.includes(id) && coversFolder(grant, name, record.ids)) return
+
+    throw refused(
+      `this key was made for an earlier folder '${name}'; '${commands.keyCreateWithFolderFlag()}' creates a key for the present one`,
+    )
   }
 
   /** Runs one change at a time on the newest state that can be reached, and publishes the result. Throws as `open` does. */
@@ -133,7 +162,10 @@ export class ServedFolders {
   ): Promise<T> {
     if (grant.isAppendOnly) throw refused(onlyOverS3)
     await this.open(grant, name, 'write', { signal })
-    return await this.#deps.needFolders().write(name, signal, work)
+    return await this.#deps.needFolders().write(name, signal, async (folder) => {
+      await this.#requireBound(grant, folder, { signal })
+      return await work(folder)
+    })
   }
 
   /** Throws FOLDER_EXISTS, ROLE_REFUSED, and QUORUM_UNAVAILABLE, after which the folder may exist. */
@@ -141,8 +173,16 @@ export class ServedFolders {
     requireUse(grant, name.normalize('NFC'), 'write', name)
     // A user can create a folder offline, but a client expects every member to see it at once, so require a majority.
     await this.#deps.needFolders().requireMajority(name, options)
-    await this.#deps.folders.create(name, options)
+    if (grant.folders) await this.#createFor(grant, name, options)
+    else await this.#deps.folders.create(name, options)
     await this.#deps.needFolders().requireMajority(name, options)
+  }
+
+  async #createFor(grant: Grant, name: string, { signal }: Abortable): Promise<void> {
+    const { needFolders, random } = this.#deps
+    const id = ownFolderId(grant.id, Buffer.from(random.bytes(12)).toString('base64url'))
+
+    await needFolders().share({ id, name, path: undefined, mode: 'both', keepMs: times.folderKeepMs, signal })
   }
 
   /** Moves a folder to the trash. Refuses private folders, and all folders in a cluster where removal needs an admin. */
@@ -213,7 +253,13 @@ export class ServedFolders {
   }
 }
 
-/** Whether the grant includes `folder`, which is the ID of a private folder or the name of a plain one. */
+function coversFolder(grant: Grant, name: string, ids: readonly string[]): boolean {
+  const privateId = ids.find(isPrivateId)
+
+  return privateId ? covers(grant, privateId) : covers(grant, name) && isBoundTo(grant, ids)
+}
+
+/** Whether the grant lists `folder`, which is the ID of a private folder or the name of a plain one. */
 export function covers({ folders }: Pick<Grant, 'folders'>, folder: string): boolean {
   return folders ? folders.has(folder) : !isPrivateId(folder)
 }

@@ -149,11 +149,11 @@ async function* status({ peer }: Access): AsyncGenerator<Pick<Status, 'name' | '
 }
 
 async function* list({ peer, grant, signal }: Access, { partial }: Args): AsyncGenerator<ListedFolder> {
-  for await (const { name, id, files, size, private: isPrivate } of peer.folders.list({
-    partial: partial === true,
-    signal,
-  }))
-    if (covers(grant, isPrivate ? id! : name)) yield { name, path: null, files, size, private: isPrivate }
+  const all = peer.folders.list({ partial: partial === true, signal })
+  for await (const { name, id, files, size, private: isPrivate } of all) {
+    const isCovered = isPrivate ? covers(grant, id!) : await peer.served.coversPlain(grant, name, { signal })
+    if (isCovered) yield { name, path: null, files, size, private: isPrivate }
+  }
 }
 
 async function* statuses(access: Access, { name }: Args): AsyncGenerator<FolderInfo> {

@@ -5,7 +5,7 @@ import { createHash, scrypt, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
 import { limits } from '../../core/limits.ts'
 import type { PreparedRows, TransactionalTable } from '../../core/ports.ts'
-import { cid, count, exactBytes, flag, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
+import { cid, count, exactBytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
 import { NodeError } from '../home/errors.ts'
 
 const hashBytes = 32
@@ -26,6 +26,15 @@ const inbox = map('inbox', {
 })
 export type Inbox = TypeOf<typeof inbox>
 
+/** The folder or name that a link follows. */
+const source = map('source', {
+  /** The start of the link's REF, in NFC. */
+  name: text('name', limits.refCharactersMax),
+  /** Undefined if the link follows a name. */
+  folderIds: maybe(list('list of IDs', text('folder ID', limits.refCharactersMax), limits.recordSiblingsHeldMax)),
+})
+export type Source = TypeOf<typeof source>
+
 const link = map('link', {
   /** The random part of the URL. */
   secret: text('secret', limits.refCharactersMax),
@@ -44,6 +53,8 @@ const link = map('link', {
   password: maybe(password),
   /** Set only for an upload link, which serves no content. */
   inbox: maybe(inbox),
+  /** A link from before potluck 0.6.0 gets this when it is next resolved. */
+  source: maybe(source),
 })
 export type Link = TypeOf<typeof link>
 

@@ -3,6 +3,7 @@
 // follows a name or folder is resolved and fetched periodically, so that it stays current and works while other
 // machines are offline.
 
+import { isDeepStrictEqual } from 'node:util'
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -25,14 +26,14 @@ import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import type { Reason } from '../../core/roots.ts'
 import { lastDateMs } from '../../core/units.ts'
-import { folderIdOf } from '../../network/rights/statement.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Operations } from '../operations/in-flight.ts'
-import type { Reading, Resolved } from '../operations/reading.ts'
+import type { Reading } from '../operations/reading.ts'
 import { linkTimes } from './limits.ts'
 import { hashed, keyOf, type Link, LinkTable } from './link-table.ts'
 import type { Base, LinkReachability } from './reachability.ts'
 import { inboxLimits, Receiving, type ReceivingDeps, type SentFile } from './receiving.ts'
+import { SourceLookup } from './source.ts'
 
 export interface LinksDeps extends ReceivingDeps {
   log: Log
@@ -77,7 +78,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   ) => {
     const { clock, random, opening, operations } = this.#deps
     return operations.run(options, async (signal) => {
-      const madeMs = clock.nowMs()
+      const madeMs = Math.floor(clock.nowMs())
       const { expiresMs = upload ? madeMs + inboxLimits.defaultMs : undefined } = options
       if (upload ? asItIsNow : maxSize !== undefined)
         throw new NodeError(
@@ -105,6 +106,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         madeMs,
         expiresMs,
         inbox: undefined,
+        source: undefined,
         password: password === undefined ? undefined : await hashed(password, random),
       }
       if (upload) {
@@ -204,9 +206,9 @@ export class Links extends WakeableWorker implements PeerLinks {
     const nowMs = clock.monotonicMs()
     const known = this.#fresh.get(link.secret)
     if (known && known.untilMs > nowMs) return known.cid
+    const { restrict } = this.#lookupFor(link)
     const cid = await reading
-      .run(link.ref, 'link', options, async (content, resolved, signal) => {
-        await this.#requireSameFolder(link.secret, resolved, signal)
+      .run(link.ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
         return (await resolvePath(content, resolved, { signal })).cid
       })
       .catch((error: unknown) => {
@@ -255,8 +257,10 @@ export class Links extends WakeableWorker implements PeerLinks {
     linkFor: (found: { shown: CID; isFolder: boolean; isPinned: boolean; isPrivate: boolean }) => Promise<Link>,
   ): Promise<Link> {
     const [{ reading, store }, { secret, ref, shown }] = [this.#deps, before]
-    return reading.run(ref, 'link', options, async (content, resolved, signal) => {
-      await this.#requireSameFolder(secret, resolved, signal)
+    const lookup = this.#lookupFor(shown && this.#kept.get(secret))
+    return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
+      await this.#bind(before, lookup.found)
+
       const { cid, type } = await resolvePath(content, resolved, { signal })
       if (type !== 'file' && type !== 'directory')
         throw new NodeError(
@@ -270,26 +274,21 @@ export class Links extends WakeableWorker implements PeerLinks {
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
       // A link that was removed meanwhile must not come back.
       if (!isKept && (!shown || this.find(secret)))
-        await pins.keep(rootNameOf(link), cid, { rows: this.#kept.storing(link) })
+        await pins.keep(rootNameOf(link), cid, { rows: this.#kept.storing({ ...link, source: lookup.found }) })
       return link
     })
   }
 
-  /**
-   * Throws REF_NOT_FOUND if the link's REF now resolves into an unrelated private folder with the same name. The link
-   * keeps working if its own folder was converted to a private one.
-   */
-  async #requireSameFolder(secret: string, { space }: Resolved, signal: AbortSignal | undefined): Promise<void> {
-    const link = this.#kept.get(secret)
-    if (!space || !link?.shown || space.store.hide(link.shown).equals(this.#deps.store.pins.kept(rootNameOf(link))))
-      return
-    const folders = this.#deps.needFolders()
-    const { keys, ledger } = folders.private.deps
-    // Allow a REF that does not name the folder: it is a name that a user pointed at a private CID on purpose.
-    if (!`/${link.ref.normalize('NFC')}/`.includes(`/${keys.nameOf(space.id)}/`)) return
-    const isOlder = ledger.all().some((one) => folderIdOf(one) === space.id && link.madeMs <= one.atMs)
-    if (isOlder && (await folders.convertedNames({ signal })).has(space.id)) return
-    throw new NodeError('REF_NOT_FOUND', 'the folder of this link is gone')
+  #lookupFor(link: Link | undefined): SourceLookup {
+    const { needFolders, store } = this.#deps
+
+    return new SourceLookup(needFolders, link && { ...link, kept: store.pins.kept(rootNameOf(link)) })
+  }
+
+  /** Stores the source of a link that had none, or whose folder was made private. */
+  async #bind({ secret, ref }: Pick<Link, 'secret' | 'ref'>, source: Link['source']): Promise<void> {
+    const link = this.find(secret)
+    if (link?.ref === ref && !isDeepStrictEqual(link.source, source)) await this.#kept.put({ ...link, source })
   }
 
   /** The label of the pin with this CID; empty if there is none. */

@@ -21,7 +21,7 @@ import type { Online } from '../node/online.ts'
 import { type Content, contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { localResolvers, resolversOf } from './names.ts'
-import { type MatchedRef, resolveRef } from './refs.ts'
+import { type MatchedRef, type NameResolvers, resolveRef } from './refs.ts'
 
 export interface ReadingDeps {
   readable: BlockStore
@@ -50,6 +50,8 @@ export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs
   offline?: boolean | undefined
   /** The resolved REF, if the caller already has it. */
   resolved?: Resolved
+  /** Restricts what the names in the REF can resolve to. */
+  restrict?: ((namers: NameResolvers) => NameResolvers) | undefined
 }
 
 export class Reading {
@@ -80,8 +82,9 @@ export class Reading {
       isAnonymous = false,
       offline,
       isLasting,
+      restrict,
       signal,
-    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline'> & { isLasting?: boolean },
+    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline' | 'restrict'> & { isLasting?: boolean },
   ): Promise<Resolved> {
     const online = this.#online()
     const folders = online?.folders
@@ -102,7 +105,8 @@ export class Reading {
         ? localResolvers(online.components, localUnixfsRoot)
         : resolversOf(online.components, folders && { unixfsRoot }))
     const isHere = (root: CID): boolean => named?.root === root || (!isLasting && this.#store.has(root))
-    const resolved = await resolveRef(ref, namers && { ...namers, isHere }, { signal, dnslinks: this.dnslinks })
+    const allowed = namers && restrict ? restrict(namers) : namers
+    const resolved = await resolveRef(ref, allowed && { ...allowed, isHere }, { signal, dnslinks: this.dnslinks })
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
     // Check private folders before the network: a search would reveal a private CID to other machines.
     const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
@@ -176,7 +180,7 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    { signal, onProgress, patienceMs, isAnonymous, offline, resolved: given }: ReadOptions,
+    { signal, onProgress, patienceMs, isAnonymous, offline, restrict, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
     // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
@@ -184,7 +188,8 @@ export class Reading {
     const isAboutPin = isPublishing && reason !== 'pin add'
     const isLasting = isPublishing || reason === 'link'
     const resolved =
-      given ?? (await this.resolve(ref, { signal, offline, isLasting, isAnonymous: isAnonymous || isAboutPin }))
+      given ??
+      (await this.resolve(ref, { signal, offline, isLasting, restrict, isAnonymous: isAnonymous || isAboutPin }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(

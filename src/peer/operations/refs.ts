@@ -21,7 +21,7 @@ import { NodeError } from '../home/errors.ts'
 
 /** A resolver for each kind of name. */
 export interface NameResolvers {
-  names: Pick<Names, 'get'>
+  names: { get(...given: Parameters<Names['get']>): Promise<{ value: string | null }> }
   ipns: Pick<Ipns, 'resolve'>
   /** The root of a folder's current content. `path` is what the caller will read below it. */
   folder?: (name: string, options: Abortable & { path: readonly string[] }) => Promise<CID | undefined>

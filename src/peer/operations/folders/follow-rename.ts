@@ -1,5 +1,5 @@
 // Updates this machine's access keys and links when a folder is renamed because an unrelated folder has its name. Keys
-// and links refer to folders by name, and would otherwise give access to the other folder.
+// and links need both the name and the ID of their folder to match.
 
 import type { Records } from '../../../content/records/records.ts'
 import type { Store } from '../../../content/store/open.ts'
@@ -26,7 +26,12 @@ async function followRename(
   const kept = new LinkTable(links)
   for (const link of kept.all()) {
     const ref = normalizeRef(link.ref).normalize('NFC')
-    if (link.follows && `${ref}/`.startsWith(`${from}/`)) await kept.put({ ...link, ref: to + ref.slice(from.length) })
+    if (!link.follows || !`${ref}/`.startsWith(`${from}/`)) continue
+
+    const { source } = link
+    if (source && (source.name !== from || !source.folderIds)) continue
+
+    await kept.put({ ...link, ref: to + ref.slice(from.length), source: source && { ...source, name: to } })
   }
   for await (const page of pagesBelow(records, keyPrefix, {})) {
     for (const { key, siblings, context } of requireConclusive(page).entries) {

@@ -1,0 +1,91 @@
+// Finds the folders that an access key is limited to. A key stores their IDs, so that it gives no access to another
+// folder that later takes one of their names.
+import * as commands from '../../advice/commands.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { requireConclusive } from '../../core/inconclusive.ts'
+import { FoldersError } from '../../folders/errors.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { idsMeantAt } from '../../folders/registry/definitions.ts'
+import { isPrivateId } from '../../network/rights/statement.ts'
+import { invalid } from './naming.ts'
+import { isBoundTo, type KeyTerms, type Known, keyLimits } from './record.ts'
+
+type KeyFolders = Pick<KeyTerms, 'folders' | 'plainIds'>
+
+export const unlimited: KeyFolders = { folders: undefined, plainIds: undefined }
+
+/** The plain folders that exist now, or all future ones if there are none. */
+export async function presentFolders(folders: AllFolders, options: Abortable): Promise<KeyFolders> {
+  const all = requireConclusive(await folders.plain.known(options))
+  if (all.length === 0) return unlimited
+  if (all.length > keyLimits.foldersMax)
+    throw invalid(`a device can use at most ${keyLimits.foldersMax} folders; choose them with --folder`)
+
+  return { folders: all.map(({ name }) => name), plainIds: all.flatMap(({ ids }) => ids) }
+}
+
+/** Throws REQUEST_INVALID and FOLDER_UNKNOWN. */
+export async function foldersNamed(
+  folders: AllFolders,
+  typed: readonly string[],
+  options: Abortable,
+): Promise<KeyFolders> {
+  if (!Array.isArray(typed) || typed.length === 0 || typed.length > keyLimits.foldersMax)
+    throw invalid(`a key can be limited to between 1 and ${keyLimits.foldersMax} folders`)
+
+  const found = new Set<string>()
+  const plainIds: string[] = []
+  for (const name of typed.map((one) => String(one).normalize('NFC'))) {
+    const space = await folders.privateOf(name, options)
+    if (space) {
+      found.add(space.id)
+      continue
+    }
+
+    const plainName = !isPrivateId(name) && (await folders.plainName(name, options))
+    const record = plainName && (await folders.plainRecord(plainName, options))
+    if (!record)
+      throw new FoldersError('FOLDER_UNKNOWN', `there is no folder '${name}'; '${commands.folderCreate()}' makes one`)
+
+    found.add(record.name)
+    plainIds.push(...record.ids)
+  }
+
+  return { folders: [...found], plainIds }
+}
+
+/** Adds `plainIds` to a key from before potluck 0.6.0. Throws if too few members answer. */
+export async function withPlainIds(folders: () => AllFolders, known: Known, options: Abortable = {}): Promise<Known> {
+  const { key, atMs } = known
+  if (!key.folders || key.plainIds) return known
+
+  const records = await Promise.all(plainNamesOf(known).map((name) => folders().plainRecord(name, options)))
+  const plainIds = records.flatMap((record) => idsMeantAt(atMs, record))
+
+  return { ...known, key: { ...key, plainIds } }
+}
+
+/** Says which of a key's folders has been replaced by another of its name, if any is known to be. */
+export async function replacementIn(
+  folders: () => AllFolders,
+  known: Known,
+  options: Abortable,
+): Promise<string | undefined> {
+  const { id, key, atMs } = known
+  const unknownWithoutAnswer = (): undefined => void options.signal?.throwIfAborted()
+
+  for (const name of plainNamesOf(known)) {
+    const record = await folders().plainRecord(name, options).catch(unknownWithoutAnswer)
+    if (!record || record.isEnded) continue
+
+    const plainIds = key.plainIds ?? idsMeantAt(atMs, record)
+    if (!isBoundTo({ id, plainIds }, record.ids))
+      return `it was made for an earlier folder '${name}', and cannot use the present one`
+  }
+
+  return undefined
+}
+
+function plainNamesOf({ key }: Known): string[] {
+  return key.folders?.filter((folder) => !isPrivateId(folder)) ?? []
+}

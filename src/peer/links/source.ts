@@ -1,0 +1,146 @@
+// Resolves a link's REF only through the folder or name that the link was made for. The same text may later mean
+// another folder, a name or a pin, which the link's visitors must not see.
+import type { Abortable } from '../../base/abort.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { idsMeantAt } from '../../folders/registry/definitions.ts'
+import { plainIdIn, typedIdOf } from '../../folders/registry/namesakes.ts'
+import { folderIdOf, isPrivateId } from '../../network/rights/statement.ts'
+import type { NameResolvers } from '../operations/refs.ts'
+import type { Link, Source } from './link-table.ts'
+
+/** A link that is stored. */
+interface Existing extends Pick<Link, 'source' | 'shown' | 'madeMs'> {
+  /** The root that keeps `shown`. The two differ for the content of a private folder. */
+  kept: Link['shown']
+}
+
+type FolderResolver = NonNullable<NameResolvers['folder']>
+
+/** One resolution of a link's REF. */
+export class SourceLookup {
+  /** What the REF has resolved through. Undefined for a CID, an IPNS name or a pin. */
+  found: Source | undefined
+  readonly #folders: () => AllFolders
+  readonly #link: Existing | undefined
+
+  /** `link` is undefined while the link is being created. */
+  constructor(folders: () => AllFolders, link: Existing | undefined) {
+    this.#folders = folders
+    this.#link = link
+  }
+
+  readonly restrict = ({ folder, names, ipns, pinsLabeled }: NameResolvers): NameResolvers => ({
+    ipns,
+    folder: async (name, options) => folder && (await this.#folder(folder, name.normalize('NFC'), options)),
+    names: { get: (name, options = {}) => this.#name(names, name, options) },
+    // A link to a pin is fixed to its CID when it is created.
+    ...(pinsLabeled && !this.#link && { pinsLabeled }),
+  })
+
+  async #folder(rootOf: FolderResolver, name: string, options: Abortable): ReturnType<FolderResolver> {
+    const source = this.#link?.source
+    if (source && source.name !== name) return undefined
+    if (!source && !(await rootOf(name, options))) return undefined
+
+    const meant = source ? source.folderIds : await this.#idsMeant(name, options)
+    const current = meant && (await this.#current(name, meant, options))
+    if (!current) return undefined
+
+    const root = await rootOf(current.route, options)
+
+    // The folder may have been replaced while it was read.
+    if (!root || !(await this.#current(name, current.ids, options))) return undefined
+
+    this.found = { name, folderIds: current.ids }
+    return root
+  }
+
+  /** The IDs of the folder that has this name now, unless the link was made for another. */
+  async #idsMeant(name: string, options: Abortable): Promise<readonly string[]> {
+    const folders = this.#folders()
+    const link = this.#link
+
+    const space = await folders.privateOf(name, options)
+    if (space) {
+      if (!link || space.store.hide(link.shown!).equals(link.kept)) return [space.id]
+
+      const statements = folders.private.deps.ledger.all()
+      const isOlder = statements.some((one) => folderIdOf(one) === space.id && link.madeMs <= one.atMs)
+      const isConverted = isOlder && (await folders.convertedNames(options)).has(space.id)
+      return isConverted ? [space.id] : []
+    }
+
+    const open = folders.get(name)
+    if (open && !link) return open.ids
+
+    const record = await folders.plainRecord(await this.#plainName(name, options), options)
+    if (!link) return record?.ids ?? []
+
+    const wasPrivate = link.kept !== undefined && !link.kept.equals(link.shown)
+    return wasPrivate ? [] : idsMeantAt(link.madeMs, record)
+  }
+
+  /**
+   * The folder's present IDs, which change when it is made private, and the text that resolves to it. Undefined if it
+   * was removed or merged into another, or this machine may no longer read it.
+   */
+  async #current(
+    name: string,
+    ids: readonly string[],
+    options: Abortable,
+  ): Promise<{ route: string; ids: string[] } | undefined> {
+    if (ids.length === 0) return undefined
+
+    const folders = this.#folders()
+    const privateId = ids.find(isPrivateId)
+    if (privateId) {
+      const mayRead = folders.private.all().some(({ id, access }) => id === privateId && access !== 'none')
+      return mayRead ? { route: privateId, ids: [privateId] } : undefined
+    }
+
+    const isMeant = (id: string): boolean => ids.includes(id)
+    const hasNamesake = folders.private.all().some((one) => one.name === name)
+    const plain = (id: string) => ({ route: hasNamesake ? typedIdOf(id) : name, ids: [...ids] })
+
+    const open = folders.plain.get(name)
+    if (open?.ids.some(isMeant)) return plain(open.options.id)
+
+    const record = await folders.plainRecord(await this.#plainName(name, options), options)
+    const successor = record?.converted.find((one) => one.ids.some(isMeant))
+    if (successor) return await this.#current(name, [successor.to], options)
+
+    const id = record?.ids.find(isMeant)
+    const isOtherOpen = open !== undefined && !record?.ids.includes(open.options.id)
+    return id === undefined || isOtherOpen ? undefined : plain(id)
+  }
+
+  async #plainName(typed: string, options: Abortable): Promise<string> {
+    if (plainIdIn(typed) === undefined) return typed
+
+    return (await this.#folders().plainName(typed, options)) ?? typed
+  }
+
+  async #name(names: NameResolvers['names'], typed: string, options: Abortable): Promise<{ value: string | null }> {
+    const name = typed.normalize('NFC')
+    const source = this.#link?.source
+    if (source && (source.folderIds || source.name !== name)) return { value: null }
+
+    const read = await names.get(typed, options)
+    if (read.value === null) return read
+    if (await this.#mayHaveMeantFolder(name, read.value, options)) return { value: null }
+
+    this.found = { name, folderIds: undefined }
+    return read
+  }
+
+  /** True for a link from before potluck 0.6.0 that may have been made for a folder of this name. */
+  async #mayHaveMeantFolder(name: string, value: string, options: Abortable): Promise<boolean> {
+    const link = this.#link
+    if (!link || link.source || value.trim() === String(link.shown)) return false
+
+    const folders = this.#folders()
+    if (folders.private.all().some((one) => one.name === name)) return true
+
+    return (await folders.plainRecord(name, options)) !== undefined
+  }
+}
