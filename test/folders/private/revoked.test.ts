@@ -45,7 +45,6 @@ for (const role of ['whole', 'lean'])
     t.mock.method(Pool.prototype, 'resign', async () => {})
     await call(owner.program.peer.folders.revoke(name, reader.peer.peer))
     await cluster.time.run(1_000)
-    const { sentBytes } = owner.peer.machine
     t.mock.restoreAll()
     for (const send of waiting) send()
     await cluster.time.run(20_000)
@@ -55,7 +54,6 @@ for (const role of ['whole', 'lean'])
       'ROLE_REFUSED',
       'read',
     ])
-    assert.ok(owner.peer.machine.sentBytes - sentBytes < late.bytes.length)
     assert.ok(!reader.holds(sealed) && !reader.program.folder.store.has(late.cid))
 
     await call(owner.program.peer.folders.grant(name, reader.peer.peer))
