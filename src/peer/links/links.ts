@@ -259,6 +259,8 @@ export class Links extends WakeableWorker implements PeerLinks {
     const [{ reading, store }, { secret, ref, shown }] = [this.#deps, before]
     const lookup = this.#lookupFor(shown && this.#kept.get(secret))
     return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
+      // Silent members may have what a link without a source was made for.
+      if (shown && resolved.doubt) throw resolved.doubt
       await this.#bind(before, lookup.found)
 
       const { cid, type } = await resolvePath(content, resolved, { signal })

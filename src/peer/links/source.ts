@@ -37,7 +37,11 @@ export class SourceLookup {
     ...(pinsLabeled && !this.#link && { pinsLabeled }),
   })
 
-  async #folder(rootOf: FolderResolver, name: string, options: Abortable): ReturnType<FolderResolver> {
+  async #folder(
+    rootOf: FolderResolver,
+    name: string,
+    options: Parameters<FolderResolver>[1],
+  ): ReturnType<FolderResolver> {
     const source = this.#link?.source
     if (source && source.name !== name) return undefined
     if (!source && !(await rootOf(name, options))) return undefined

@@ -26,7 +26,7 @@ for (const role of ['whole', 'lean'])
     const late = fileOf('late', 200_000)
     const hidden = owner.program.folder.store.hide(late.cid)
     const waiting = []
-    let sealed
+    let sealed = late.cid
     const { want } = Session.prototype
     t.mock.method(Session.prototype, 'want', function (cid, ...rest) {
       const send = () => want.call(this, cid, ...rest)
