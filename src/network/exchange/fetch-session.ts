@@ -7,6 +7,7 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, abortable, linkedController } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged, missingBlock } from '../../base/failures.ts'
 import { Turns } from '../../base/turns.ts'
 import { Block, codecs, type LentMemory, requireKnownHash } from '../../core/block.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
@@ -159,7 +160,7 @@ export class Session implements FetchSession {
     this.#fail(new ExchangeError('CLOSED', 'the fetch is over'))
     await this.#searching
     // Store the blocks received so far, so that a retry need not fetch them again.
-    await this.#deps.writer.flush().catch(() => {})
+    await this.#deps.writer.flush().catch(logged(this.#deps.log, 'store fetched blocks'))
     await this.#deps.writer[Symbol.asyncDispose]()
   }
 
@@ -207,7 +208,7 @@ export class Session implements FetchSession {
       if (!signal.aborted && !store.has(cid)) await keeper.flush()
       return await store.get(cid, { signal })
     }
-    const block = await read().catch(() => undefined)
+    const block = await read().catch(missingBlock)
     if (!signal.aborted) await (block ? this.#take(block, from) : this.#ask(cid, how))
   }
 

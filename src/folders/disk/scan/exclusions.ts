@@ -274,10 +274,11 @@ export class Exclusions {
   /** Throws if an unindexed ignore file is only in iCloud. The rules of an indexed file are in the shared state. */
   async #requireNotEvicted(): Promise<void> {
     const { files, root, index } = this.#deps
-    // If the root cannot be examined, reading the rules or the scan reports that.
-    for (const name of [...ruleFileNames, syncthingRulesName].filter((name) => !index.get(name)))
+    for (const name of [...ruleFileNames, syncthingRulesName].filter((name) => !index.get(name))) {
+      // If the root cannot be examined, reading the rules or the scan reports that.
       if ((await files.stat(root.at(stubOf(name))).catch(() => undefined)) && !(await root.has(name)))
         throw unreadableRules(root.at(name), 'it is only in iCloud; download it')
+    }
   }
 
   async #readSyncthing(): Promise<unknown> {
