@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import lock from '../package-lock.json' with { type: 'json' }
 import { suggestedCommands } from './tidy/commands.ts'
+import { discardedErrors } from './tidy/handlers.ts'
 import * as layers from './tidy/layers.ts'
 import { platformReads } from './tidy/platform.ts'
 import * as promises from './tidy/promises.ts'
@@ -57,6 +58,7 @@ check('time and randomness come from ports', () => style.ports(sources, ownTime)
 check('one module knows the operating system', () => platformReads(sources))
 check('suggested commands come from src/advice', () => suggestedCommands(sources))
 check('nothing is silenced without a reason', () => style.silenced(sources))
+check('no error is discarded without a reason', () => discardedErrors(sources))
 check('only erasable TypeScript syntax and named exports are used', () => style.plainSyntax(sources))
 check('options are read', () => promises.unreadOptions(sources))
 check('limits are used', () => promises.unusedLimits(sources))

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { suggestedCommands } from './commands.ts'
+import { discardedErrors } from './handlers.ts'
 import * as layers from './layers.ts'
 import * as promises from './promises.ts'
 import { type Finding, parse, type Source } from './source.ts'
@@ -14,6 +15,29 @@ function finds(found: Finding[], ...expected: RegExp[]): void {
   assert.equal(found.length, expected.length, found.join('\n'))
   for (const [index, pattern] of expected.entries()) assert.match(found[index]!, pattern)
 }
+
+test('handlers: an error that is discarded without a reason is found', () => {
+  const wrong = [
+    'work().catch(() => {})',
+    'const a = await work().catch((_error) => undefined)',
+    'work().then(use, async function () {})',
+    'work()?.catch(() => void 0)',
+    'work().catch(() => null)',
+    'work().catch(ignore)',
+    'await work().catch(() => signal?.throwIfAborted())',
+    'try { work() } catch {}',
+    '// About another line.\nfirst()\nwork().catch(() => {})',
+  ]
+  for (const text of wrong) finds(discardedErrors(files({ 'src/base/a.ts': text })), /a\.ts:\d: an error is discarded/)
+
+  const right = [
+    "work().catch(logged(log, 'work'))",
+    'work().then(() => {})',
+    '// The reason.\nwork()\n  .catch(() => {})',
+    'try { work() } catch {\n  // The reason.\n}',
+  ]
+  for (const text of right) finds(discardedErrors(files({ 'src/base/a.ts': text })))
+})
 
 test('layers: imports from a higher layer, the same layer or outside src are found, including types', () => {
   const wrong = {
