@@ -2,6 +2,7 @@
 // concurrently, and every member merges the siblings to the same value without losing a change. The requests form an
 // observed-remove set: a removal wins over a coordinator's concurrent write, and a new request wins over an older
 // removal.
+
 import { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import { Lru } from '../../base/lru.ts'
@@ -9,6 +10,7 @@ import { otherVersionOf } from '../../core/cid.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Table } from '../../core/ports.ts'
 import { count, flag, list, maybe, message, peerId, row, type Shape, type TypeOf, text } from '../../core/shapes.ts'
 import { PinsError } from './errors.ts'
 import { compareRevisions, type Group, group, groupSet, laterSet, mergeGroups } from './groups/record.ts'
@@ -169,6 +171,15 @@ export const pinPrefix = 'pin/'
 /** CIDv0 and CIDv1 give the same key. The codec is part of the key, since it determines a block's links. */
 export function pinKey(cid: CID): string {
   return pinPrefix + CID.createV1(cid.code, cid.multihash).toString()
+}
+
+/** In a holder's table, these precede the keys of its replicas and of the pins that were made on it. */
+export const replicaPrefix = 'held/'
+export const ownPrefix = 'kept/'
+
+/** Whether a pinned root is a replica, or was pinned here for the cluster. */
+export function isClusterPin(table: Table, root: CID): boolean {
+  return [replicaPrefix, ownPrefix].some((prefix) => table.get(prefix + pinKey(root)) !== undefined)
 }
 
 /** The CID that a user pinned. Undefined for the groups of a folder, and for those of an unfinished add. */

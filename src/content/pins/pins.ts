@@ -60,8 +60,6 @@ import { trashOf } from './trash.ts'
 import type { PinOptions, UnpinOptions, WaitOptions } from './types.ts'
 import { type GroupState, holdersOf } from './verdict.ts'
 
-export { isClusterPin } from './holder/holdings.ts'
-
 /** Opens pin replication on this peer. The caller must run its `workers`. */
 export async function openPins(deps: PinsDeps, options: PinsSettings): Promise<Pins> {
   await using opening = new Scope()

@@ -31,10 +31,12 @@ import {
   groupPrefix,
   isGroupKey,
   mergePins,
+  ownPrefix,
   type Pin,
   pinKey,
   pinnedCidOf,
   pinPrefix,
+  replicaPrefix,
 } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
 import type { GuardedCopy } from '../protection.ts'
@@ -78,14 +80,9 @@ type HoldingsDeps = Pick<PinsDeps, 'table' | 'roots' | 'log'> & {
   locks?: Locks
 }
 
-const [replicaPrefix, ownPrefix, pendingPrefix] = ['held/', 'kept/', 'pending/']
+const pendingPrefix = 'pending/'
 const recheckRow = 'doubted'
 const partialSuffix = '/partial'
-
-/** Whether a pinned root is a replica, or was pinned here for the cluster. */
-export function isClusterPin(table: HoldingsDeps['table'], root: CID): boolean {
-  return [replicaPrefix, ownPrefix].some((prefix) => table.get(prefix + pinKey(root)) !== undefined)
-}
 
 export class Holdings {
   readonly #deps: HoldingsDeps
