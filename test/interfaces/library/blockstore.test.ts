@@ -82,3 +82,31 @@ test("Helia's libraries write on one peer and read on another", { skip: noClient
   await reader.gc()
   assert.ok(content.equals(await buffer(reader.cat(`${record}/directory/file`))))
 })
+
+test('deleting a block leaves unpinned content alone', async () => {
+  await using peer = await temporary()
+  const { cid, bytes } = rawBlock('deleted')
+  const added = await peer.add(Buffer.from('an attachment'), { pin: false })
+
+  await peer.blockstore.delete(await peer.blockstore.put(cid, bytes))
+  assert.equal(await peer.blockstore.has(cid), false)
+  assert.ok((await peer.stat(added.cid, { offline: true })).local)
+})
+
+test('risk and leave count the blocks that no member has pinned', async () => {
+  await using other = await temporary()
+  await using peer = await invited(other, {}, { capacity: 0 })
+  const blocks = ['loose', 'linked here', 'pinned elsewhere', 'deleted'].map(rawBlock)
+  await Array.fromAsync(peer.blockstore.putMany(blocks))
+  await peer.dag.put({ to: blocks[1].cid }, { wait: 1 })
+  await other.pinAdd(blocks[2].cid, { wait: 1 })
+  await peer.blockstore.delete(blocks[3].cid)
+
+  const { verdict, findings } = await peer.overview.risk()
+  const { count, bytes } = findings.find(({ kind }) => kind === 'blockstore')
+  assert.deepEqual([verdict, count, bytes], ['loss', 1, 5])
+
+  assert.deepEqual((await peer.status({ preview: 'leave' })).unpinned, { blocks: 1, bytes: 5 })
+  assert.deepEqual((await peer.leave()).unpinned, { blocks: 1, bytes: 5 })
+  assert.ok(await peer.blockstore.has(blocks[0].cid))
+})

@@ -8,6 +8,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import { handledElsewhere } from '../../../base/failures.ts'
 import { groupPrefix, isOfPin, keysOfSet, type Pin, pinKey, pinPrefix, setOfKey } from '../../../content/pins/pin.ts'
+import type { Store } from '../../../content/store/open.ts'
 import { acceptPartial } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { times } from '../../../core/times.ts'
@@ -20,6 +21,7 @@ import { localRisks } from '../../mounts/reports.ts'
 import type { Components } from '../../node/assemble.ts'
 import { hasMetNobody, requireMember } from '../../node/membership.ts'
 import type { Online } from '../../node/online.ts'
+import { unpinnedData } from '../../node/unpinned.ts'
 import { commitPending } from '../../operations/barrier.ts'
 import { findingsOf } from '../findings/list.ts'
 import { exclusionOf } from '../problems/evidence.ts'
@@ -54,7 +56,7 @@ export interface RiskQuestion {
   zone: string | undefined
   /** How many members store each record. */
   copies: number
-  hasLostCatalog: boolean
+  store: Pick<Store, 'hasLostCatalog' | 'unpinned'>
   mounts: Pick<Mounts, 'flush'>
   safety: (options: Abortable) => Promise<SafetyFacts>
   /**
@@ -69,7 +71,7 @@ export interface RiskQuestion {
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(
   online: Online,
-  { machine, zone: asked, mounts, safety, copies, hasLostCatalog, isOwnPart = false, clock, signal }: RiskQuestion,
+  { machine, zone: asked, mounts, safety, copies, store, isOwnPart = false, clock, signal }: RiskQuestion,
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -110,7 +112,7 @@ export async function riskReport(
   const obstacles = hidden.map((peerId) => ({ reason: 'offline', peerId }) as const)
   const listed = findingsOf({ ...(await facts), mounts: left.mounts, exclusion: exclusionOf(online) })
   // Always report a lost catalog: other members cannot know about content that only this machine's catalog listed.
-  if (hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
+  if (store.hasLostCatalog && !listed.some(({ cause }) => cause === 'catalog')) listed.push({ cause: 'catalog' })
   const remote = isOwnPart ? [] : peers.filter((peer) => peer !== self && ledger.roleOf(peer) !== 'storage')
   const detailed = [...folders.findings, ...scans, ...pinned.findings, ...named.findings]
   const content = withListed(detailed, listed, { isSelfLost: targets.has(self), targets, isOwnPart })
@@ -119,6 +121,7 @@ export async function riskReport(
     ...records.findings.filter((finding) => !repeats(finding, content, folders.sources)),
     ...(hidden.length > 0 ? [findingOf('unchecked', 'unknown', { obstacles })] : []),
     ...(await remoteRisk(online, { remote, zone, signal })),
+    ...(await blockstoreRisk(store, components, check)),
     ...adminRisk(components, check),
   ])
   for (const finding of findings)
@@ -192,6 +195,17 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
     : []
   for (const cid of local) pins.add(exposureOfRecord([], check), cid.toString())
   return { checked: wanted.length + local.length, findings: pins.findings }
+}
+
+async function blockstoreRisk(
+  store: RiskQuestion['store'],
+  { pins }: Components,
+  check: Check,
+): Promise<RiskFinding[]> {
+  if (!check.targets.has(check.self)) return []
+
+  const unpinned = await unpinnedData(store, pins, check)
+  return unpinned ? [findingOf('blockstore', 'loss', { count: unpinned.blocks, bytes: unpinned.bytes })] : []
 }
 
 /** The exposure of each folder's groups, by folder ID. Adds the groups whose record would be lost to `records`. */

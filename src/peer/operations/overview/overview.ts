@@ -37,7 +37,7 @@ import { type Sample, SpaceLog } from './space-log.ts'
 export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   home: Home
   mounts: () => Mounts
-  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins'>
+  store: Pick<Store, 'table' | 'stats' | 'get' | 'lease' | 'hasLostCatalog' | 'disks' | 'pins' | 'unpinned'>
   clock: Clock
   operations: Operations
   /** The settings in force. */
@@ -83,16 +83,14 @@ export class Overview implements PeerOverview, Worker {
     })
   }
 
-  #risk(
-    question: Omit<RiskQuestion, 'copies' | 'hasLostCatalog' | 'clock' | 'mounts' | 'safety'>,
-  ): Promise<RiskReport> {
+  #risk(question: Omit<RiskQuestion, 'copies' | 'store' | 'clock' | 'mounts' | 'safety'>): Promise<RiskReport> {
     const { clock, config, needOnline, store } = this.#deps
     return riskReport(needOnline(), {
       ...question,
       mounts: this.#deps.mounts(),
       safety: this.#deps.safety,
       copies: config().copies,
-      hasLostCatalog: store.hasLostCatalog,
+      store,
       clock,
     })
   }
