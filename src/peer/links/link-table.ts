@@ -55,6 +55,8 @@ const link = map('link', {
   inbox: maybe(inbox),
   /** A link from before potluck 0.6.0 gets this when it is next resolved. */
   source: maybe(source),
+  /** The last conclusive lookup found nothing, so `shown` is not served when a later one fails. */
+  wasGone: maybe(flag),
 })
 export type Link = TypeOf<typeof link>
 

@@ -3,7 +3,6 @@
 // follows a name or folder is resolved and fetched periodically, so that it stays current and works while other
 // machines are offline.
 
-import { isDeepStrictEqual } from 'node:util'
 import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
@@ -107,6 +106,7 @@ export class Links extends WakeableWorker implements PeerLinks {
         expiresMs,
         inbox: undefined,
         source: undefined,
+        wasGone: undefined,
         password: password === undefined ? undefined : await hashed(password, random),
       }
       if (upload) {
@@ -211,9 +211,10 @@ export class Links extends WakeableWorker implements PeerLinks {
       .run(link.ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
         return (await resolvePath(content, resolved, { signal })).cid
       })
-      .catch((error: unknown) => {
+      .catch(async (error: unknown) => {
         options.signal?.throwIfAborted()
-        if (isGone(error)) throw error
+        if (isGone(error)) await this.#note(link, { wasGone: true })
+        if (isGone(error) || link.wasGone) throw error
         return link.shown!
       })
     this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs })
@@ -247,7 +248,12 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** Updates a link's content. If that fails, as when other machines are offline, the link keeps its old content. */
   async #follow(link: Link, signal: AbortSignal): Promise<void> {
     const following = this.#fetch(link, { signal }, async ({ shown, isFolder }) => ({ ...link, shown, isFolder }))
-    await following.catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
+    const noteIfGone = async (error: unknown): Promise<void> => {
+      if (!isGone(error)) throw error
+      await this.#note(link, { wasGone: true })
+    }
+
+    await following.catch(noteIfGone).catch(loggedUnlessAborted(this.#deps.log, 'update the content of a link', signal))
   }
 
   /** Fetches the REF's current content, and stores its root together with the link that `linkFor` returns. */
@@ -261,7 +267,7 @@ export class Links extends WakeableWorker implements PeerLinks {
     return reading.run(ref, 'link', { ...options, restrict: lookup.restrict }, async (content, resolved, signal) => {
       // Silent members may have what a link without a source was made for.
       if (shown && resolved.doubt) throw resolved.doubt
-      await this.#bind(before, lookup.found)
+      await this.#note(before, { source: lookup.found })
 
       const { cid, type } = await resolvePath(content, resolved, { signal })
       if (type !== 'file' && type !== 'directory')
@@ -276,7 +282,10 @@ export class Links extends WakeableWorker implements PeerLinks {
       const link = await linkFor({ shown: cid, isFolder: type === 'directory', isPinned, isPrivate })
       // A link that was removed meanwhile must not come back.
       if (!isKept && (!shown || this.find(secret)))
-        await pins.keep(rootNameOf(link), cid, { rows: this.#kept.storing({ ...link, source: lookup.found }) })
+        await pins.keep(rootNameOf(link), cid, {
+          rows: this.#kept.storing({ ...link, source: lookup.found, wasGone: undefined }),
+        })
+      await this.#note(before, { wasGone: undefined })
       return link
     })
   }
@@ -287,10 +296,17 @@ export class Links extends WakeableWorker implements PeerLinks {
     return new SourceLookup(needFolders, link && { ...link, kept: store.pins.kept(rootNameOf(link)) })
   }
 
-  /** Stores the source of a link that had none, or whose folder was made private. */
-  async #bind({ secret, ref }: Pick<Link, 'secret' | 'ref'>, source: Link['source']): Promise<void> {
+  /** Stores what a lookup has found out, if that is new. */
+  async #note(
+    { secret, ref }: Pick<Link, 'secret' | 'ref'>,
+    found: Partial<Pick<Link, 'source' | 'wasGone'>>,
+  ): Promise<void> {
     const link = this.find(secret)
-    if (link?.ref === ref && !isDeepStrictEqual(link.source, source)) await this.#kept.put({ ...link, source })
+    if (link?.ref !== ref) return
+
+    const next = { ...link, ...found }
+    const isNew = next.wasGone !== link.wasGone || JSON.stringify(next.source) !== JSON.stringify(link.source)
+    if (isNew) await this.#kept.put(next)
   }
 
   /** The label of the pin with this CID; empty if there is none. */

@@ -44,7 +44,14 @@ export class SourceLookup {
   ): ReturnType<FolderResolver> {
     const source = this.#link?.source
     if (source && source.name !== name) return undefined
-    if (!source && !(await rootOf(name, options))) return undefined
+
+    // A folder that cannot be read yet may still be the wrong one. If it is not, the second read throws.
+    const isUnreadable = (error: unknown): true => {
+      if (!this.#link) throw error
+      return true
+    }
+    const exists = source !== undefined || (await rootOf(name, options).catch(isUnreadable))
+    if (!exists) return undefined
 
     const meant = source ? source.folderIds : await this.#idsMeant(name, options)
     const current = meant && (await this.#current(name, meant, options))

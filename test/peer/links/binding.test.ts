@@ -72,6 +72,9 @@ for (const isOld of [false, true]) {
       await step(peer.folders.remove('docs'))
       await folder('docs', 'diagnosis', { private: is })
       assert.equal(await visit(), 'REF_NOT_FOUND')
+
+      t.mock.method(peer.reading, 'resolve').mock.mockImplementationOnce(() => Promise.reject({ code: 'TIMED_OUT' }))
+      assert.equal(await visit(), 'TIMED_OUT', 'a failed lookup does not bring the old content back')
     })
 
   test(`a link ${age} does not move between a folder and a name`, async (t) => {
