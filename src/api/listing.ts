@@ -1,4 +1,4 @@
-// The declarations that listings share.
+// The declarations that listings share: how a caller accepts an incomplete list, and how a result says that it is one.
 import { flag, optional, text } from './schema.ts'
 
 export const incomplete = optional(text('why files may be missing, as during the first scan'))

@@ -1,4 +1,4 @@
-// The `--partial` flag of listings.
+// The `--partial` flag, with which a listing succeeds although some members have not answered.
 
 export const partialFlag: [string, string] = [
   '--partial',

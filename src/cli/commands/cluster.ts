@@ -5,6 +5,8 @@ import * as commands from '../../advice/commands.ts'
 import { inviteFor } from '../../advice/invites.ts'
 import type { Invited, InviteOptions, Rotated } from '../../api/cluster.ts'
 import type { ListedFolder } from '../../api/folders.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import type { Role } from '../../core/rights.ts'
 import { formatTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -127,8 +129,10 @@ function foldersFlag(values: readonly string[] | undefined): InviteOptions['fold
  * The private folders that this machine can grant. Errors are ignored, because an invite must also work where folders
  * cannot be listed, as on a hub.
  */
-async function grantable({ peer, signal }: OnPeer): Promise<ListedFolder[]> {
-  const all = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
+async function grantable({ peer, output, signal }: OnPeer): Promise<ListedFolder[]> {
+  const all = await Array.fromAsync(
+    untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap))),
+  ).catch(() => [])
   return all.filter((folder) => folder.private && !folder.readOnly)
 }
 

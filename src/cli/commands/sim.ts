@@ -37,7 +37,7 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks, reads: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; peer, history, conversion: 30; household: 6, the number of days simulated in its year)',
+        'fault simulations: client operations per run (default 200; pool, disks: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year)',
       ],
       [
         '--members <counts>',

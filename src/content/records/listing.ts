@@ -42,6 +42,16 @@ interface Page {
   isNew: boolean
 }
 
+/** What messages call the records with each first segment. */
+const subjects = new Map([
+  ['name', 'names'],
+  ['pin', 'pins'],
+  ['key', 'access keys'],
+  ['folder', 'folders'],
+  ['folder-head', "the folder's changes"],
+  ['group', 'copies'],
+])
+
 /** Lists one page. Removed keys are included, without a winner. Keys for which `isHidden` is true are marked stale. */
 export async function listRecords(
   deps: ListingDeps,
@@ -77,7 +87,8 @@ export async function listRecords(
 
   const storing = pages.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
   const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
-  const doubt = deps.silence.doubt({ silent: unreached, established }, { unknown: 'the list may be incomplete' })
+  const unknown = `the list of ${subjects.get(prefix.split('/')[0]!) ?? 'records'} may be incomplete`
+  const doubt = deps.silence.doubt({ silent: unreached, established }, { unknown })
   return doubt ? new Inconclusive(listed, doubt) : listed
 }
 

@@ -9,11 +9,13 @@ import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
+import { RecordsError } from '../../content/records/errors.ts'
 import type { Found } from '../../content/records/types.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import {
   acceptPartial,
   type Concluded,
+  Inconclusive,
   itemsOf,
   joinReads,
   mapRead,
@@ -254,7 +256,11 @@ export class AccessKeys implements PeerKeys {
   async #read(id: string): Promise<Found> {
     const read = await this.#deps.needMember().records.get(keyPrefix + id)
     const found = acceptPartial(read)
-    return found.siblings.length > 0 ? found : requireConclusive(read)
+    if (found.siblings.length > 0 || !(read instanceof Inconclusive)) return found
+
+    // The client is not authenticated yet, so it must not learn the names of the machines.
+    const why = 'too few machines answered to check this access key; try again'
+    throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true })
   }
 
   #known(id: string): Promise<Known | undefined> {

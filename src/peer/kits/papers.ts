@@ -151,10 +151,7 @@ export async function paperFindings(
 
 /** Whether the cluster may still keep the folder's content. The ledger cannot show that: it also lists removed folders. */
 async function isKept({ components }: Peer, id: string, { signal }: Abortable): Promise<boolean> {
-  const groups = await components
-    .vault()
-    ?.records.list(prefixOfSet(id), { signal })
-    .catch(() => signal?.throwIfAborted())
+  const groups = await components.vault()?.records.list(prefixOfSet(id), { signal })
   if (groups instanceof Inconclusive) return true
   return groups?.entries.flatMap((record) => pinOf(record) ?? []).some(isWanted) === true
 }

@@ -326,12 +326,19 @@ export class LocalPeer implements Peer {
 
   async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
     const { findProviders } = this.#needOnline().components
-    const resolve = (signal: AbortSignal) => this.reading.resolve(ref, { signal })
+    const { reading } = this
     yield* this.#operations.stream(options, async function* (signal) {
-      const { root, space } = await resolve(signal)
+      const { root, space } = await reading.resolve(ref, { signal })
       if (space) return
-      for await (const { peer, addresses, via } of findProviders(root, { signal }))
+
+      let isFound = false
+      for await (const { peer, addresses, via } of findProviders(root, { signal })) {
+        isFound = true
         yield { peerId: peer, addresses, via }
+      }
+
+      const doubt = isFound ? undefined : await reading.doubtOfAbsence(`no reachable peer provides ${root}`, { signal })
+      if (doubt) throw doubt
     })
   }
 

@@ -5,7 +5,10 @@ import type { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { PeerNames } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import { RecordsError } from '../../content/records/errors.ts'
 import { parsePolicy, watchNames } from '../../content/records/names.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
 import { parseRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
@@ -107,7 +110,13 @@ export async function requireUnnamed(
 ): Promise<void> {
   if (members.standing !== 'member') return
   const root = cid.toV1().toString()
-  for await (const { name, value, conflicts } of names.list('', { ...options, r: 'one', partial: false })) {
+  const refuse = (cause: unknown): never => {
+    const why = `${cid} is kept, because a name may point to it (--force skips this check): ${sentenceOf(cause)}`
+    throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
+  }
+
+  const all = names.list('', { ...options, r: 'one', partial: false })
+  for await (const { name, value, conflicts } of untilGap(all, refuse)) {
     if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
     const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
     throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)

@@ -166,15 +166,20 @@ export class Reading {
   /** Replaces "not found" by "unavailable" if members that do not answer may have the path or the content. */
   async #explained(error: unknown, { doubt }: Resolved, signal: AbortSignal): Promise<unknown> {
     if (codeOf(error) === 'PATH_NOT_FOUND') return doubt ?? error
+    if (codeOf(error) !== 'NO_PROVIDERS') return error
+    return (await this.doubtOfAbsence(sentenceOf(error), { signal })) ?? error
+  }
 
+  /** The error for content that was not found, if enough members are silent to hide all copies of a pin. */
+  async doubtOfAbsence(failure: string, { signal }: Abortable): Promise<Error | undefined> {
     const components = this.#online()?.components
-    if (codeOf(error) !== 'NO_PROVIDERS' || components?.members.standing !== 'member') return error
+    if (components?.members.standing !== 'member') return undefined
 
-    // As many members as can hide a pin's record can also hide all copies of content.
     const pins = await components.records.list(pinPrefix, { limit: 1, signal })
-    if (!(pins instanceof Inconclusive)) return error
-    const why = `${pins.partial.unreached.length} of the members did not answer, and may have the content: ${sentenceOf(error)}`
-    return new PinsError('PINS_UNREACHED', why, { retryable: true, cause: error })
+    if (!(pins instanceof Inconclusive)) return undefined
+
+    const why = `${pins.partial.unreached.length} of the members did not answer, and may have the content: ${failure}`
+    return new PinsError('PINS_UNREACHED', why, { retryable: true })
   }
 
   async #open(

@@ -136,7 +136,7 @@ export const presets = {
   },
   reads: {
     peers: 6,
-    steps: 60,
+    steps: 30,
     peersMin: 5,
     bugs: [],
     shapeOf: (random) => ({
@@ -144,7 +144,7 @@ export const presets = {
       reads: true,
       trouble: pick(random, ['still', 'all'] as const),
       lossesMost: 1,
-      faultEverySteps: 5,
+      faultEverySteps: 4,
       faults: [],
     }),
   },

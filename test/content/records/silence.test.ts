@@ -1,0 +1,27 @@
+// When silent members can hide a record, compared with trying every place where a write can be.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { mayHide } from '../../../src/content/records/silence.ts'
+
+const members = [...'abcdefg']
+const subsetsOf = ([first, ...rest]) => (first ? subsetsOf(rest).flatMap((set) => [set, [first, ...set]]) : [[]])
+const plain = { copies: 3, asleep: new Set(), hasFullReplica: false }
+
+test('a read is inconclusive exactly if a write with all its copies, most of them on owners, can be hidden', () => {
+  const property = fc.property(fc.constantFrom(1, 3, 5), fc.subarray(members), (copies, silent) => {
+    const owners = members.slice(0, copies)
+    const isWrite = (holders) =>
+      holders.length === copies && holders.filter((one) => owners.includes(one)).length > copies / 2
+
+    assert.equal(mayHide(owners, { ...plain, copies, silent: new Set(silent) }), subsetsOf(silent).some(isWrite))
+  })
+  fc.assert(property, { numRuns: 500 })
+})
+
+test('sleepers hide nothing from an owner that is always on', () => {
+  const silent = new Set('bcde')
+
+  assert.equal(mayHide([...'abc'], { ...plain, silent, asleep: silent }), false)
+  assert.equal(mayHide([...'abc'], { ...plain, silent: new Set('abc'), asleep: new Set('bc') }), true)
+})
