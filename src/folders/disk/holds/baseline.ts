@@ -17,15 +17,15 @@ import { isUnversioned } from '../apply/leftovers.ts'
 import { isUntouched } from '../decide.ts'
 import { type Inspected, isInaccessible, pathIn, statsAtOnce } from '../fs/inspector.ts'
 import type { FileStat } from '../fs/user-files.ts'
+import { baselineOver, pendingKey, type Relocation, relocationOf, saveIndex } from '../index/closed-index.ts'
 import {
-  baselineOver,
   closedIndex,
-  pendingKey,
-  type Relocation,
-  relocationOf,
-  saveIndex,
-} from '../index/closed-index.ts'
-import { type FileIndex, type IndexChange, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+  type FileIndex,
+  type IndexChange,
+  type IndexEntry,
+  nameOf,
+  parentOf,
+} from '../index/file-index.ts'
 import { diskLimits } from '../limits.ts'
 import type { DiskParts } from '../parts.ts'
 import { groupsOf } from '../scan/walk.ts'

@@ -6,15 +6,10 @@ import { message, row, type TypeOf, text, word } from '../../../core/shapes.ts'
 import { invalid } from '../../errors.ts'
 import { folderLimits } from '../../limits.ts'
 import { groupsOf } from '../scan/walk.ts'
-import { FileIndex, type IndexChange } from './file-index.ts'
+import { closedIndex, type FileIndex, type IndexChange } from './file-index.ts'
 
 /** The key that marks a pending baseline. Its value is 1 if the directory had entries, and 2 if it had none. */
 export const pendingKey = (diskId: string): string => `baseline/${diskId}`
-
-/** The index that a folder had on this machine when it was closed. */
-export function closedIndex(table: Table, folderId: string): FileIndex {
-  return new FileIndex(table, `closed.${folderId}`)
-}
 
 /** Saves a directory's index for the next baseline. While a baseline is pending, the previously saved index stays. */
 export async function saveIndex(

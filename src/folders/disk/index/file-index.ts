@@ -421,3 +421,8 @@ export function nameOf(path: string): string {
 function placeOf(path: string): string {
   return `${hashOf(parentOf(path))}/${hashOf(nameOf(path))}`
 }
+
+/** The index that a folder had on this machine when it was closed. */
+export function closedIndex(table: Table, folderId: string): FileIndex {
+  return new FileIndex(table, `closed.${folderId}`)
+}

@@ -10,8 +10,7 @@ import type { RecordName, RecordStorage } from '../../ignore/records.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
-import { closedIndex } from '../index/closed-index.ts'
-import { type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
+import { closedIndex, type FileIndex, type IndexEntry, nameOf, parentOf } from '../index/file-index.ts'
 import type { Spellings } from '../unicode/spellings.ts'
 
 interface TreeDeps {
