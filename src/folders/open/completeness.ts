@@ -46,6 +46,7 @@ export class Completeness extends WakeableWorker {
   readonly name: string
   readonly #deps: Deps
   readonly #folder: Folder
+  readonly #openedMs: number
   #stage: 'scanning' | 'scanned' | 'done'
   /** The monotonic time at which the scan was first seen to have visited every file. */
   #visitedMs: number | undefined
@@ -56,6 +57,7 @@ export class Completeness extends WakeableWorker {
     this.name = `first scan of folder ${name}`
     this.#deps = deps
     this.#folder = folder
+    this.#openedMs = deps.clock.monotonicMs()
     this.#stage = path !== undefined && deps.table.get(firstScanKey(id)) ? 'scanning' : 'done'
   }
 
@@ -70,9 +72,17 @@ export class Completeness extends WakeableWorker {
   }
 
   /** Waits briefly for the whole list, unless there is a file at `names`. Returns the error to throw if it is not whole. */
-  async doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
+  doubt(signal: AbortSignal, names: readonly string[] = []): Promise<Error | undefined> {
+    return this.#wait(this.#deps.clock.monotonicMs(), signal, names)
+  }
+
+  /** Like `doubt`, but waits only in the first moments after the folder was opened. For a search while a user types. */
+  promptDoubt(signal: AbortSignal): Promise<Error | undefined> {
+    return this.#wait(this.#openedMs, signal, [])
+  }
+
+  async #wait(sinceMs: number, signal: AbortSignal, names: readonly string[]): Promise<Error | undefined> {
     const { clock } = this.#deps
-    const sinceMs = clock.monotonicMs()
     for (;;) {
       const gap = await this.#gap(signal)
       if (!gap || (await this.#hasFile(names))) return undefined

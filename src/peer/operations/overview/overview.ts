@@ -12,7 +12,6 @@ import { blockSpace } from '../../../content/store/disk-space.ts'
 import type { Store } from '../../../content/store/open.ts'
 import { untilGap } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
-import { FoldersError } from '../../../folders/errors.ts'
 import { changesIn } from '../../../folders/map/history.ts'
 import { type RiskQuestion, riskReport } from '../../health/risk/risk.ts'
 import { zoneNamed } from '../../health/risk/subject.ts'
@@ -205,8 +204,8 @@ export class Overview implements PeerOverview, Worker {
     const online = this.#deps.online()
     for (const { options, state, completeness } of online?.folders?.all() ?? []) {
       const { name } = options
-      const incomplete = await completeness.why(signal)
-      if (incomplete) onGap(new FoldersError('FOLDER_INCOMPLETE', incomplete, { retryable: true }))
+      const doubt = await completeness.promptDoubt(signal)
+      if (doubt) onGap(doubt)
       const root = state.state.top?.unixfsRoot
       const size = state.state.top?.bytes ?? null
       if (matches(name)) yield { kind: 'folder', name, ref: name, folder: name, path: '', size }
