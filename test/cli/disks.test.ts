@@ -27,6 +27,7 @@ test('capacity follows the disks, and a missing one is a problem until it is giv
   await anna.run('disk', 'add', two, '--size', '30MB')
   assert.equal(await capacity(), 50e6)
   assert.match((await anna.run('folder', 'share', one)).stderr, /would include the blocks/)
+  assert.equal((await anna.run('add', one, '--only-hash')).lines[0].skipped, 1, 'add leaves the blocks out')
   await rename(one, `${one}.away`)
   await until('the disk is a problem', async () =>
     (await anna.run('status')).lines[0].problems.some(({ kind }) => kind === 'disk'),

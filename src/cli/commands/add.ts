@@ -110,7 +110,7 @@ function* leftOut({ hidden, skipped }: Added, path: string): Iterable<string> {
   if (hidden > 0)
     yield `${counted(hidden, 'hidden entry is', 'hidden entries are')} left out of ${path}; --hidden includes them`
   if (skipped > 0)
-    yield `${counted(skipped, 'entry', 'entries')} of ${path} ${skipped === 1 ? 'was' : 'were'} left out: pipes, sockets, devices or potluck's home directory`
+    yield `${counted(skipped, 'entry', 'entries')} of ${path} ${skipped === 1 ? 'was' : 'were'} left out: pipes, sockets, devices or potluck's home directory or blocks`
 }
 
 function isCid(text: string): boolean {

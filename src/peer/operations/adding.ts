@@ -37,7 +37,7 @@ export interface AddingDeps {
   collect: () => Promise<unknown>
 }
 
-type Options = AddOptions & PinRequestOptions & { profile: string; except: string }
+type Options = AddOptions & PinRequestOptions & { profile: string; except: string; exceptBlocks: readonly string[] }
 
 interface Stored {
   cid: CID

@@ -197,13 +197,13 @@ export async function rootOf(content: Content, ref: Ref, signal: AbortSignal): P
 /** A path of this machine, a stream, or a directory in memory. */
 export type Source = string | AsyncIterable<Uint8Array> | { directory: AsyncIterable<MemoryEntry> }
 
-/** Writes a source's blocks, without pinning or flushing them. The path `except` is always skipped. */
+/** Writes a source's blocks, without pinning or flushing them. `except` and `exceptBlocks` are always skipped. */
 export async function addContent(
   writer: BlockWriter,
   source: Source,
-  options: AddOptions & { profile: string; except: string },
+  options: AddOptions & { profile: string; except: string; exceptBlocks: readonly string[] },
 ): Promise<{ cid: CID; dagBytes: number; added: Omit<Added, 'cid'> }> {
-  const { hidden = false, ignore = [], reference = false, except, signal, onProgress } = options
+  const { hidden = false, ignore = [], reference = false, except, exceptBlocks, signal, onProgress } = options
   const { preserveMode, preserveMtime } = options
   const common = { profile: profileNamed(options.profile), signal, onProgress }
   const added =
@@ -214,6 +214,7 @@ export async function addContent(
           hidden,
           ignore,
           except,
+          exceptBlocks,
           preserveMode,
           preserveMtime,
         })

@@ -174,7 +174,7 @@ class Tree {
   readonly #run: AddRun
   readonly #lanes: Lanes
   readonly #options: AddOptions
-  readonly #except: ReadonlySet<string | undefined>
+  readonly #home: string | undefined
   readonly #ignored: (path: string, isFolder: boolean) => boolean
   /** Whether small files can be read in batches, which support neither references nor attributes. */
   readonly #canBatch: boolean
@@ -189,7 +189,7 @@ class Tree {
     this.#run = run
     this.#lanes = lanes
     this.#options = options
-    this.#except = new Set([except, ...(options.exceptBlocks ?? [])])
+    this.#home = except
     this.#ignored = ignoring(options.ignore ?? [])
     this.#canBatch = !options.reference && !options.preserveMode && !options.preserveMtime
   }
@@ -218,7 +218,8 @@ class Tree {
         this.#run.hidden++
         continue
       }
-      if (this.#except.has(path)) this.#run.skip(path, "potluck's home directory")
+      if (path === this.#home) this.#run.skip(path, "potluck's home directory")
+      else if (this.#options.exceptBlocks?.includes(path)) this.#run.skip(path, "potluck's block directory")
       else if (entry.isDirectory()) {
         folder.waiting++
         await this.#walk({ path, relative, name, parent: folder, entries: [], waiting: 1 }, depth + 1)
