@@ -21,6 +21,7 @@ const snapshot = object({
   size: count('bytes of the files in the snapshot; only content that differs from the folder takes extra space'),
   cid: text('CID of its content'),
   lockedUntil: optional(text('ISO 8601: the snapshot cannot be removed before then')),
+  lockPending: optional(flag('only for a snapshot just taken: its lock has not been announced to the holders yet')),
   lostFiles: optional(count('files of the snapshot that cannot be read from any online machine')),
   unshared: optional(
     list(finding, 'only for a snapshot just taken: the changes on this machine that it could not include'),

@@ -39,6 +39,10 @@ export const registerFolderSnapshots: Register = (folder) => {
       const lockMs = flags.lock === undefined ? undefined : futureFlag(output, '--lock', String(flags.lock))
       const taken = await peer.folders.snapshot(name, label, { lockMs, signal })
       await output.result(taken, snapshotLine(taken))
+      if (taken.lockPending)
+        output.say(
+          `warning: the holders do not enforce the lock yet; keep this machine running until '${commands.wait()}' returns`,
+        )
       for (const { message } of taken.unshared ?? [])
         output.say(`warning: the snapshot lacks some changes: ${oneLine(message)}`)
       output.say(

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { confirmPrivate, sayConverted } from '../../../src/cli/commands/folder-private.ts'
+import { LockAnnouncer } from '../../../src/content/pins/locks/announcer.ts'
 import { dayMs, lockWorld, name } from './world.ts'
 
 test('purging and making private say what a lock keeps', async () => {
@@ -19,4 +20,15 @@ test('purging and making private say what a lock keeps', async () => {
   const { conversion } = await nas.ask('set', { private: true })
   sayConverted({ say: (line) => said.push(line) }, name, conversion, { isListed: false })
   assert.match(said[1], /until its locks expire/)
+})
+
+test('a snapshot says when its lock could not be announced', async (t) => {
+  using world = await lockWorld(2)
+  const [nas] = world
+  const lockMs = nas.nowMs() + dayMs
+  await nas.put('photo')
+  assert.equal((await nas.ask('snapshot', 'announced', { lockMs })).lockPending, undefined)
+
+  t.mock.method(LockAnnouncer.prototype, 'announce', () => Promise.reject(new Error('no answer')))
+  assert.equal((await nas.ask('snapshot', 'pending', { lockMs })).lockPending, true)
 })

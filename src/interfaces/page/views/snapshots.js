@@ -42,6 +42,7 @@ export function Snapshots({ name, folder, isReadOnly }) {
     setLabel('')
     reload()
     say(`Snapshot ${taken.label} was taken`)
+    if (taken.lockPending) sayWrong({ message: 'Other machines do not enforce the lock yet. Keep this one running.' })
     for (const { message } of taken.unshared ?? [])
       sayWrong({ message: `The snapshot lacks some changes in ${message}` })
   }

@@ -57,11 +57,8 @@ export function folderSnapshots({
         const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
           return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
         })
-        const announced = (signal: AbortSignal): Promise<void> => folder.replication.untilGrouped(signal)
-        if (lockMs !== undefined)
-          await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal }).catch(
-            logged(log, 'announce the lock of a snapshot', signal),
-          )
+        const lockPending = lockMs !== undefined && !(await announceLock({ clock, log }, folder, signal))
+
         // Look for lost files if another machine keeps the folder lean. Until its files have proven copies, they exist
         // only in that machine's directory, where a snapshot taken here cannot protect them.
         const hasLean = folder.others.some(({ keeps }) => keeps === 'files')
@@ -70,6 +67,7 @@ export function folderSnapshots({
         return {
           ...shownSnapshot(taken),
           ...(unshared.length > 0 && { unshared }),
+          ...(lockPending && { lockPending }),
           ...(lostFiles > 0 && { lostFiles }),
         }
       }),
@@ -95,6 +93,23 @@ export function folderSnapshots({
         }
         return remove(name, choose, signal)
       }),
+  }
+}
+
+/** False if the lock has not been announced to the holders in time. The announcement continues in the background. */
+async function announceLock(
+  { clock, log }: Pick<FolderFilesDeps, 'clock' | 'log'>,
+  { replication }: OpenFolder,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const announced = (signal: AbortSignal): Promise<void> => replication.untilGrouped(signal)
+
+  try {
+    await withDeadline(clock, folderLimits.lockAnnouncedMs, 'locking', announced, { signal })
+    return true
+  } catch (error) {
+    logged(log, 'announce the lock of a snapshot', signal)(error)
+    return false
   }
 }
 
