@@ -51,7 +51,7 @@ USER node
 ENTRYPOINT ["caddy", "run", "--config", "/etc/caddy/Caddyfile"]
 
 FROM node:26-bookworm-slim AS peer
-ENV NODE_ENV=production POTLUCK_HOME=/data
+ENV NODE_ENV=production POTLUCK_HOME=/data POTLUCK_STDOUT_LOGGED=1
 WORKDIR /app
 COPY --from=packages /app/node_modules node_modules
 COPY --from=build /app/dist dist

@@ -21,13 +21,13 @@ const local = [
   '--no-upnp',
 ]
 
-test('start prints a link to the page, and none into the journal', async () => {
+test('start prints a link to the page, and none into the log of a service or container', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'potluck-link-'))
-  const printed = async (isJournal: boolean) => {
+  const printed = async (isJournal: boolean, more = {}) => {
     const path = join(directory, `${isJournal}.txt`)
     await using file = await open(path, 'w')
     const { dev, ino } = await file.stat()
-    const env = { ...process.env, JOURNAL_STREAM: isJournal ? `${dev}:${ino}` : '8:1' }
+    const env = { ...process.env, ...more, JOURNAL_STREAM: isJournal ? `${dev}:${ino}` : '8:1' }
     const args = [launch, '--home', join(directory, `${isJournal}`), 'start', ...local]
     const child = spawn(process.execPath, args, { env, stdio: ['ignore', file.fd, 'inherit'] })
     const ended = once(child, 'exit')
@@ -39,6 +39,7 @@ test('start prints a link to the page, and none into the journal', async () => {
   try {
     assert.match(await printed(false), /see it in a browser: http:\/\/127\.0\.0\.1:\d+\/#open=/)
     assert.doesNotMatch(await printed(true), /#open=/)
+    assert.doesNotMatch(await printed(false, { POTLUCK_STDOUT_LOGGED: '1' }), /#open=/)
   } finally {
     await rm(directory, { recursive: true, force: true })
   }

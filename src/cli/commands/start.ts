@@ -218,10 +218,10 @@ async function runUntilStopped({ output, signal }: Pick<Context, 'output' | 'sig
 /**
  * Whether stdout goes to a log, which must not contain a login link. That is assumed for every format but `plain`, and
  * if stdout is systemd's journal. JOURNAL_STREAM is also set in a terminal that systemd started, so it counts only if
- * it has stdout's device and inode.
+ * it has stdout's device and inode. The Docker image sets POTLUCK_STDOUT_LOGGED, because Docker logs even a terminal.
  */
 function isLogged(form: LogForm): boolean {
-  if (form !== 'plain') return true
+  if (form !== 'plain' || process.env.POTLUCK_STDOUT_LOGGED) return true
   if (!process.env.JOURNAL_STREAM) return false
   const { dev, ino } = fstatSync(process.stdout.fd)
   return process.env.JOURNAL_STREAM === `${dev}:${ino}`
