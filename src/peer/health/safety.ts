@@ -38,6 +38,8 @@ export interface SafetyFacts {
   /** This machine was invited, and has not reached any other member yet. */
   hasMetNobody?: boolean
   hasLostCatalog?: boolean
+  /** A program has put blocks in the blockstore. Only `risk` checks whether they are pinned, which walks every DAG. */
+  hasLooseBlocks?: boolean
   /** The cluster has other machines, and none of them is online. */
   isAlone?: boolean
   /** Other members are unreachable, as expected: this machine is a sleeper, or has left its usual network. */

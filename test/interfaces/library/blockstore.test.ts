@@ -93,6 +93,19 @@ test('deleting a block leaves unpinned content alone', async () => {
   assert.ok((await peer.stat(added.cid, { offline: true })).local)
 })
 
+test('the verdict does not cover blockstore data', async () => {
+  await using other = await temporary()
+  await using peer = await invited(other)
+  const verdict = async () => (await peer.status()).safety.message
+  await peer.add(Buffer.from('pinned'), { wait: 2 })
+  await peer.wait()
+  assert.doesNotMatch(await verdict(), /blockstore/)
+
+  const { cid, bytes } = rawBlock('loose')
+  await peer.blockstore.put(cid, bytes)
+  assert.match(await verdict(), /^every folder and pin .*blockstore data has copies only if/)
+})
+
 test('risk and leave count the blocks that no member has pinned', async () => {
   await using other = await temporary()
   await using peer = await invited(other, {}, { capacity: 0 })

@@ -127,9 +127,11 @@ export function safeText(facts: SafetyFacts): string {
   if (folders.length > 0) return `${allFolders(facts)} safe on ${counted(least, 'machine')}`
   if (!replicas || !waiting) return 'this machine keeps nothing for a cluster'
   if (waiting.pins === 0) return 'every folder and pin has its copies'
+
+  const subject = facts.hasLooseBlocks ? 'every folder and pin' : 'everything'
   return waiting.reasons.some(({ cause }) => cause === 'away')
-    ? 'everything is on two machines or more, counting those that are offline for now'
-    : 'everything is on every machine that can store it; more copies are made when more machines join'
+    ? `${subject} is on two machines or more, counting those that are offline for now`
+    : `${subject} is on every machine that can store it; more copies are made when more machines join`
 }
 
 /** Formats a text such as `3 files cannot be read from any machine that is online: "a", "b", "c"`. */

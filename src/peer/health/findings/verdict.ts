@@ -15,7 +15,8 @@ const notesMost = 3
 export function safetyOf(facts: SafetyFacts): CheckResult {
   const findings = findingsOf(facts)
   const [first, context] = [findings.find((one) => levelOf(one) !== 'note'), { facts, findings }]
-  if (!first) return { check: 'copies', ok: true, message: safeText(facts) + notesText(context) }
+  if (!first)
+    return { check: 'copies', ok: true, message: safeText(facts) + notesText(context) + blockstoreText(facts) }
   const [level, message] = [levelOf(first), sentenceOfFinding(first, context)]
   const check = first.cause === 'excluded' ? 'members' : 'copies'
   const unknown = (level === 'unchecked' || level === 'unknown') && { unknown: true }
@@ -56,4 +57,8 @@ function notesText(context: Context): string {
   const isOfFolder = shown.some((one) => one.folder !== undefined) && !context.facts.isStorage
   const more = isOfFolder ? `: see '${commands.folderStatus()}'` : ''
   return `, but ${shown.map((one) => sentenceOfFinding(one, context)).join(', and ')}${more}`
+}
+
+function blockstoreText({ hasLooseBlocks }: SafetyFacts): string {
+  return hasLooseBlocks ? `; blockstore data has copies only if it is pinned, which '${commands.risk()}' checks` : ''
 }

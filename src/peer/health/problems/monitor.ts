@@ -156,7 +156,7 @@ export class Monitor implements Worker, Observer, AsyncDisposable {
       .mounts()
       .all()
       .map(({ info }) => info)
-    const found = await safetyFacts(online, own, options)
+    const found = { ...(await safetyFacts(online, own, options)), hasLooseBlocks: !store.loose.isEmpty }
     const protections = await this.#lapses.find(online, options)
     if (lockedHere(online.components).some(({ incomplete }) => incomplete)) protections.push({ cause: 'lock' })
     this.#observe()

@@ -16,7 +16,7 @@ const sentences: Record<WaitReason['kind'], (reason: WaitReason) => string> = {
   unreached: (reason) => `no answer from ${peersOf(reason)}`,
   voting: (reason) =>
     `the change of the presence setting is not in effect yet${reason.peers?.length ? `; it needs ${peersOf(reason)}` : ''}`,
-  excluded: () => 'the cluster does not accept this machine',
+  excluded: () => 'this machine is cut off from its cluster',
   failed: () => 'an error occurred',
   paused: (reason) => `it is paused; '${commands.folderResume(nameOf(reason))}' continues it`,
   directory: () => 'its directory cannot be synchronized',
