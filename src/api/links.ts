@@ -15,6 +15,7 @@ const link = object({
   name: text('title shown to visitors'),
   type: word(['file', 'directory']),
   follows: flag('true if the link follows changes to a name or folder; false if it shows fixed content'),
+  gone: optional(flag('the link shows nothing, because its target was removed; it works again if that is restored')),
   password: flag('whether a password is required'),
   made: text('ISO 8601'),
   upload: optional(

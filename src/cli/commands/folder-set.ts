@@ -114,6 +114,7 @@ export const registerFolderMerge: Register = (folder) =>
     action: onPeer(async ({ peer, output, signal }, [name = '', into = '']) => {
       const merged = await peer.folders.merge(name, into, { signal })
       await output.result(merged, `${merged.name}  merged`)
+      output.say(`any links and access keys for ${merged.name} now cover the merged files too`)
       if (merged.closed) output.say(`${merged.closed} keeps its files, and is no longer synchronized`)
     }),
   })

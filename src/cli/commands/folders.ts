@@ -251,6 +251,7 @@ const registerCloseAndRemove: Register = (folder) => {
       const ended = await peer.folders.remove(name, { signal })
       await output.result(ended, `${ended.name}  ended; the files stay on all machines`)
       output.say('the machines free the space of its copies only after 7 days')
+      output.say(`its links end, except those made with --as-it-is-now; '${commands.linkRm()}' ends those`)
       output.say(`to restore the folder and its versions within 7 days: ${commands.pinRestore(ended.name)}`)
     }),
   })

@@ -92,7 +92,13 @@ const registerManaging: Register = (link) => {
     summary: 'list the links served by this machine',
     examples: ['potluck link ls', 'potluck --json link ls'],
     action: onPeer(async ({ peer, output, signal }) => {
-      for await (const one of peer.links.list({ signal })) await output.result(one, line(one))
+      for await (const one of peer.links.list({ signal })) {
+        await output.result(one, line(one))
+        if (one.gone)
+          output.say(
+            `that link shows nothing: the '${one.ref}' that it was made for was removed, or can no longer be read here`,
+          )
+      }
     }),
   })
   define(link, {

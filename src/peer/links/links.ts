@@ -25,6 +25,7 @@ import { limits } from '../../core/limits.ts'
 import { lastName, parseRef, type Ref } from '../../core/ref.ts'
 import type { Reason } from '../../core/roots.ts'
 import { lastDateMs } from '../../core/units.ts'
+import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
@@ -41,8 +42,12 @@ export interface LinksDeps extends ReceivingDeps {
   operations: Operations
   /** Determines the base URL of links, and who can reach it. */
   opening: LinkReachability
-  /** While the peer is online, provides the labels of pins and the proof of elapsed time. */
-  peer: { readonly online: { components: { pins: Pick<Pins, 'status' | 'passed'> } } | undefined }
+  /** While the peer is online, provides the open folders, the labels of pins and the proof of elapsed time. */
+  peer: {
+    readonly online:
+      | { components: { pins: Pick<Pins, 'status' | 'passed'> }; folders?: Pick<AllFolders, 'all'> | undefined }
+      | undefined
+  }
   clock: Clock
   random: Random
 }
@@ -60,7 +65,7 @@ export class Links extends WakeableWorker implements PeerLinks {
   /** The abort controllers of the requests in progress, by the link's secret. */
   readonly #open = new Map<string, Set<AbortController>>()
   /** Recently resolved CIDs of links that follow a name or folder, by secret. */
-  readonly #fresh = new Lru<string, { cid: CID; untilMs: number }>(limits.linksMax)
+  readonly #fresh = new Lru<string, { cid: CID; untilMs: number; wasOpen: boolean }>(limits.linksMax)
   /** The secrets of links that are being removed, and may still be in the table. */
   readonly #ending = new Set<string>()
 
@@ -135,15 +140,26 @@ export class Links extends WakeableWorker implements PeerLinks {
     const { operations, opening } = this.#deps
     const links = () => this.#active()
     const receiving = this.#receiving
+    const isTargetGone = this.#isTargetGone.bind(this)
+    const needsLookup = (link: Link): boolean =>
+      link.inbox !== undefined ||
+      link.wasGone === true ||
+      (link.follows && !!link.source?.folderIds && !this.#isFolderOpen(link))
+
     return operations.stream(options, async function* (signal) {
       const all = links()
       if (all.length === 0) return
       const base = await opening.base({ signal })
-      const served = all.some(({ inbox }) => inbox) ? await receiving.folderIds(signal) : undefined
+      const served = all.some(needsLookup) ? await receiving.folderIds(signal) : undefined
       for (const link of all) {
         const { upload, ...info } = infoOf(link, base)
         const isClosed = link.inbox && served?.has(link.inbox.folderId) === false
-        yield { ...info, ...(upload && { upload: isClosed ? { ...upload, closed: true } : upload }) }
+        const gone = await isTargetGone(link, served, { signal })
+        yield {
+          ...info,
+          ...(gone && { gone }),
+          ...(upload && { upload: isClosed ? { ...upload, closed: true } : upload }),
+        }
       }
     })
   }
@@ -205,7 +221,9 @@ export class Links extends WakeableWorker implements PeerLinks {
     const { reading, clock } = this.#deps
     const nowMs = clock.monotonicMs()
     const known = this.#fresh.get(link.secret)
-    if (known && known.untilMs > nowMs) return known.cid
+    // A folder that has closed since the last lookup may have been removed.
+    if (known && known.untilMs > nowMs && (!known.wasOpen || this.#isFolderOpen(link))) return known.cid
+
     const { restrict } = this.#lookupFor(link)
     const cid = await reading
       .run(link.ref, 'link', { ...options, restrict }, async (content, resolved, signal) => {
@@ -217,8 +235,26 @@ export class Links extends WakeableWorker implements PeerLinks {
         if (isGone(error) || link.wasGone) throw error
         return link.shown!
       })
-    this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs })
+    this.#fresh.set(link.secret, { cid, untilMs: nowMs + linkTimes.freshMs, wasOpen: this.#isFolderOpen(link) })
     return cid
+  }
+
+  #isFolderOpen({ source }: Link): boolean {
+    const meant = source?.folderIds
+    if (!meant) return false
+
+    const open = this.#deps.peer.online?.folders?.all() ?? []
+    return open.some(({ ids, access }) => access !== 'none' && ids.some((id) => meant.includes(id)))
+  }
+
+  /** True if visitors are told that the target does not exist. Only suspect links are looked up. */
+  async #isTargetGone(link: Link, served: ReadonlySet<string> | undefined, options: Abortable): Promise<boolean> {
+    if (!served) return link.wasGone === true
+
+    const lacksFolder = link.source?.folderIds?.every((id) => !served.has(id))
+    if (!lacksFolder && !link.wasGone) return false
+
+    return await this.shownBy(link, options).then(() => false, isGone)
   }
 
   status(): string {

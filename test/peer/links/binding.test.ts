@@ -150,3 +150,24 @@ test("a reader's link ends when the reader is revoked", async (t) => {
   await step(peer.folders.revoke('docs', other.sim.peer))
   assert.equal(await visit(), 'REF_NOT_FOUND')
 })
+
+for (const isPrivate of [false, true])
+  test(`a link ends at once with its folder, and is listed as gone (private: ${isPrivate})`, async (t) => {
+    const { peer, step, folder } = await started(t)
+    await folder('docs', 'minutes', { private: isPrivate })
+    const { url } = await step(peer.links.create('docs'))
+    await step(peer.links.create('docs/file'))
+    const visit = () => peer.links.shownBy(peer.links.find(url.split('/').at(-1)), {})
+    const listed = () => step(Array.fromAsync(peer.links.list(), ({ gone }) => gone))
+
+    const visitAroundRemoval = async () => {
+      await visit()
+      await peer.folders.remove('docs')
+      await assert.rejects(visit(), { code: 'REF_NOT_FOUND' })
+    }
+    await step(visitAroundRemoval())
+    assert.deepEqual(await listed(), [true, true])
+
+    await step(peer.pinRestore('docs'))
+    assert.deepEqual(await listed(), [undefined, undefined])
+  })

@@ -57,10 +57,11 @@ export function Links() {
 
 const whoText = { everybody: 'Everybody', home: 'Local network', machine: 'This machine' }
 
-const endText = ({ expires, password, upload }) =>
+const endText = ({ expires, password, upload, gone }) =>
   [
     expires ? `Until ${dateText(expires)}` : 'Until you revoke it',
     ...(password ? ['with a password'] : []),
+    ...(gone ? ['shows nothing: its content was removed'] : []),
     ...(upload?.closed ? ['takes no more files: its folder was removed or made private'] : []),
     ...(upload
       ? [`has received ${counted(upload.files, 'file')}, ${sizeText(upload.size)} of ${sizeText(upload.maxSize)}`]
