@@ -23,7 +23,7 @@ export async function simulatedCluster(size, settings = () => ({})) {
   const cluster = new Cluster({ start, log: () => silentLog }, { seed: 1, zones: 1 })
 
   for (let at = 0; at < size; at++) {
-    machines.push({ sim: cluster.add({ capacity: 1e9 }) })
+    machines.push({ sim: cluster.add({ capacity: 100e9 }) })
     await cluster.startAll([machines[at].sim])
   }
   await cluster.time.run(15_000)
