@@ -186,26 +186,47 @@ export class Links extends WakeableWorker implements PeerLinks {
     return link && !this.#ending.has(secret) && !this.#hasEnded(link) ? link : undefined
   }
 
-  /** Runs `work` for a visitor of a link, with a signal that also aborts when the link expires or is removed. */
-  async whileOpen<T>(
-    { secret, expiresMs }: Link,
-    { signal }: Abortable,
-    work: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
+  /** Runs `work` for a visitor of a link, with a signal that also aborts when the link expires, or it or its folder is removed. */
+  async whileOpen<T>(link: Link, { signal }: Abortable, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock } = this.#deps
+    const { secret, expiresMs } = link
     const { controller, detach } = linkedController(signal)
     const end = () => controller.abort(new NodeError('LINK_ENDED', 'this link has ended'))
     const cancel = expiresMs === undefined ? () => {} : clock.timer(expiresMs - clock.nowMs(), end)
     const all = this.#open.get(secret) ?? new Set()
     this.#open.set(secret, all.add(controller))
+    const stopWatching = this.#watchFolder(link, end, controller)
+
     try {
       return await work(controller.signal)
     } finally {
       cancel()
+      stopWatching()
       detach()
       all.delete(controller)
       if (all.size === 0) this.#open.delete(secret)
     }
+  }
+
+  /** Calls `onGone` if the folder that a link follows is removed. Returns a function that stops watching. */
+  #watchFolder({ secret, follows }: Link, onGone: () => void, { signal }: Abortable): () => void {
+    if (!follows) return () => {}
+
+    const { clock } = this.#deps
+    const check = (): void => {
+      cancel = clock.timer(linkTimes.freshMs, check)
+
+      // Read the link again, because its folder may have been renamed.
+      const link = this.find(secret)
+      if (!link?.source?.folderIds || this.#isFolderOpen(link)) return
+
+      this.shownBy(link, { signal }).catch((error: unknown) => {
+        if (codeOf(error) === 'REF_NOT_FOUND') onGone()
+      })
+    }
+
+    let cancel = clock.timer(linkTimes.freshMs, check)
+    return () => cancel()
   }
 
   /** Puts a file into the directory of an upload link; see Receiving. */

@@ -1,5 +1,6 @@
 // Links, access keys and devices belong to a folder, not to its name. Whole peers in virtual time.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { silentLog } from '../../../src/base/log.ts'
@@ -171,3 +172,20 @@ for (const isPrivate of [false, true])
     await step(peer.pinRestore('docs'))
     assert.deepEqual(await listed(), [undefined, undefined])
   })
+
+test('a download through a link ends when its folder is removed, but not when it is made private', async (t) => {
+  const { peer, other, step, folder } = await started(t)
+  const ended = []
+  for (const name of ['removed', 'converted']) {
+    await folder(name, name)
+    for (const { links } of [peer, other.peer]) {
+      const { url } = await step(links.create(name))
+      const download = (signal) => once(signal, 'abort').then(() => ended.push(name))
+      void links.whileOpen(links.find(url.split('/').at(-1)), {}, download)
+    }
+  }
+
+  await step(peer.folders.remove('removed'))
+  await step(peer.folders.set('converted', { private: true, yes: true }))
+  assert.deepEqual(ended, ['removed', 'removed'])
+})
