@@ -176,6 +176,8 @@ export function pinKey(cid: CID): string {
 /** In a holder's table, these precede the keys of its replicas and of the pins that were made on it. */
 export const replicaPrefix = 'held/'
 export const ownPrefix = 'kept/'
+/** Precedes a CID that was pinned without a running peer, while a replica or own copy already kept its root. */
+export const repinnedPrefix = 'repinned/'
 
 /** Whether a pinned root is a replica, or was pinned here for the cluster. */
 export function isClusterPin(table: Table, root: CID): boolean {

@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import type { PinInfo } from '../../api/pins.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { Scope } from '../../base/scope.ts'
+import { TurnsByKey } from '../../base/turns.ts'
 import type { Worker } from '../../base/worker.ts'
 import { acceptPartial, type Concluded, Inconclusive, pagesBelow, requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
@@ -90,6 +91,7 @@ export class Pins implements AsyncDisposable {
   readonly workers: Worker[]
   readonly #parts: Parts
   readonly #scope: Scope
+  readonly #registering = new TurnsByKey<string>()
 
   constructor(parts: Parts, scope: Scope) {
     this.#parts = parts
@@ -115,18 +117,31 @@ export class Pins implements AsyncDisposable {
   }
 
   /** Writes a record for a root that is kept here already. */
-  async register(cid: CID, { signal }: Abortable): Promise<void> {
-    const versions = this.#parts.roots.versionsOf?.(cid) ?? [cid]
-    const sizeBytes = await this.#parts.measure(cid, { signal })
-    for (const version of versions) await this.pin(version, { sizeBytes, signal })
+  register(cid: CID, { signal }: Abortable): Promise<void> {
+    const { holdings, roots } = this.#parts
+    const key = pinKey(cid)
+
+    return this.#registering.run(key, async () => {
+      if (!roots.has(cid) || !holdings.isUnregistered(key)) return
+
+      const repinned = holdings.repinned(key)
+      const versions = repinned ?? roots.versionsOf?.(cid) ?? [cid]
+      const sizeBytes = await this.#parts.measure(cid, { signal })
+      for (const version of versions) await this.pin(version, { sizeBytes, signal })
+
+      if (repinned) await holdings.forgetRepinned(key)
+    })
   }
 
   /**
    * Ends the pin, which goes to the trash if one is configured and `isFinal` is not set. Returns false if the content
    * is not pinned. Throws PINS_UNREACHED if that cannot be determined, and ROLE_REFUSED.
    */
-  unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
-    return unpin(this.#parts, cid, options)
+  async unpin(cid: CID, options: UnpinOptions = {}): Promise<boolean> {
+    // A request that reached the record only afterwards would revive the pin.
+    if (this.#parts.holdings.repinned(pinKey(cid))) await this.register(cid, options)
+
+    return await unpin(this.#parts, cid, options)
   }
 
   /** True if only the trash keeps the content, or its pin has ended and the copy here is about to be released. */

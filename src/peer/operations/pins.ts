@@ -12,6 +12,7 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { measureDag } from '../../content/files/read/dag.ts'
 import { PinsError, upgradeText } from '../../content/pins/errors.ts'
+import { isClusterPin, repinnedPrefix } from '../../content/pins/pin.ts'
 import type { Pins } from '../../content/pins/pins.ts'
 import type { Roots } from '../../content/pins/ports.ts'
 import type { PinOptions, WaitOptions } from '../../content/pins/types.ts'
@@ -28,12 +29,13 @@ import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import { lostText } from '../health/findings/sentences.ts'
 import { lostFilesOfPin } from '../health/lost.ts'
 import { NodeError } from '../home/errors.ts'
+import { clusterTables } from '../home/tables.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
 
 export interface PinningDeps {
-  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins'>
+  store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table'>
   components: Pick<Components, 'members' | 'pins' | 'roots' | 'exchange'> | undefined
   clock: Clock
   /** The default number of copies of a pin. */
@@ -91,7 +93,7 @@ export async function pinContent(
   const { signal } = options
   const pins = clusterPins(pinning)
   if (!pins) {
-    await rootsIn(pinning).add(cid, { edits: [], reason: superseded, writer: options.writer, keepsOtherVersion: true })
+    await pinLocally(pinning, cid, options.writer)
     const isForgotten = pinning.components?.members.standing === 'forgotten'
     const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
     return { ...localInfo(pinning, cid), ...(note && { note }) }
@@ -104,6 +106,18 @@ export async function pinContent(
   // `initialStatus` predicts obstacles to copying. Skip it if the caller waits for copies, since the wait reports them.
   const status = (isWaiting(request) ? undefined : await pins.initialStatus(cid, { signal })) ?? pinned
   return withNotes(pinning, request, status, pinned)
+}
+
+/**
+ * A member later records each root that no copy accounts for. Any other root needs a note, or this pin would end with
+ * the one that keeps the root now.
+ */
+async function pinLocally(pinning: PinningDeps, cid: CID, writer: PinOptions['writer']): Promise<void> {
+  const table = pinning.store.table(clusterTables.pins)
+  const note = { put: repinnedPrefix + cid.toString(), value: cid.bytes }
+  const rows = isClusterPin(table, cid) ? table.prepare([note]) : undefined
+
+  await rootsIn(pinning).add(cid, { edits: [], reason: superseded, rows, writer, keepsOtherVersion: true })
 }
 
 /** The cluster's pins, if enough other members can take content while it is still being added; else undefined. */
@@ -218,7 +232,8 @@ export async function unpinContent(
 
   const other = otherLocalVersion(pinning, cid)
   if (other) {
-    await rootsIn(pinning).add(other)
+    const rows = pinning.store.table(clusterTables.pins).prepare([{ delete: repinnedPrefix + cid.toString() }])
+    await rootsIn(pinning).add(other, { edits: [], reason: superseded, rows })
     return { ...info, final: true, ...stillPinned(other.toString()) }
   }
 

@@ -5,6 +5,7 @@ import { cidsOf, isWanted, mergePins, withCidVersion, withRequest } from '../../
 import { removedVersion } from '../../../src/content/pins/trash.ts'
 import { Block, codecs } from '../../../src/core/block.ts'
 import { invited, link, temporary } from '../../interfaces/library/peers.ts'
+import { Cluster, eventually, offline } from '../../twins/cluster.ts'
 
 async function addAsV0(peer) {
   const added = await peer.add(Buffer.from('a photo'), { profile: 'unixfs-v0-2015' })
@@ -85,4 +86,32 @@ test('asking for fewer copies or an earlier expiry gets a note, whose advice wor
     await peer.pinRemove(first.cid)
     assert.equal((await pin({ copies: 1, expiresMs: inDays(1) })).note, undefined)
   }
+})
+
+test('pinning without a running peer counts even if the content is stored for another pin', async () => {
+  await using machines = new Cluster()
+  const machine = await machines.start('desk')
+  const [v0, v1] = await addAsV0(machine.peer)
+  const trashed = await machine.peer.add(Buffer.from('trashed'))
+  const expiring = await machine.peer.add(Buffer.from('expiring'), { expiresMs: Date.now() + 86_400_000 })
+  await machine.peer.pinRemove(trashed.cid)
+  await machine.stop()
+
+  const wanted = [v1, trashed.cid, expiring.cid].sort()
+  {
+    await using stopped = await offline(machine)
+    for (const cid of wanted) await stopped.pinAdd(cid)
+  }
+
+  await machine.start()
+  assert.equal((await machine.peer.pinRemove(v0, { now: true })).alsoAs, v1)
+  await eventually('all are pinned without an expiry', async () => {
+    const pins = await Array.fromAsync(machine.peer.pinList())
+    return pins.filter(({ cid, expires }) => wanted.includes(cid) && !expires).length === 3
+  })
+
+  for (const cid of wanted) await machine.peer.pinRemove(cid)
+  await machine.stop()
+  await machine.start()
+  for (const cid of wanted) await assert.rejects(machine.peer.pinRemove(cid), { code: 'NOT_PINNED' })
 })

@@ -36,6 +36,7 @@ import {
   pinKey,
   pinnedCidOf,
   pinPrefix,
+  repinnedPrefix,
   replicaPrefix,
 } from '../pin.ts'
 import type { PinsDeps } from '../ports.ts'
@@ -90,6 +91,8 @@ export class Holdings {
   readonly #groups = new Set<Replica>()
   readonly #incomplete = new Set<Replica>()
   readonly #own = new Map<string, Pin>()
+  /** By key, the CIDs under `repinnedPrefix`. Their root stays until they have reached the record. */
+  readonly #repinned: Map<string, CID[]>
   /** By ID, the requests that the last process was writing when it ended. */
   readonly #interrupted = new Map<string, PendingRequest>()
   /** Copies that are gone from memory and whose release is not durable yet. */
@@ -107,6 +110,9 @@ export class Holdings {
       const [key, before, hadRoot] = decode(bytes) as [string, Uint8Array | null, boolean]
       this.#interrupted.set(id, { key, id, before: before ? decodePin(before) : undefined, hadRoot })
     }
+
+    const repinned = rows(repinnedPrefix).map(([cid]) => CID.parse(cid))
+    this.#repinned = Map.groupBy(repinned, pinKey)
   }
 
   /** Loads the copies, and repairs mismatches of rows and roots: before 0.4.0 a crash could separate them. */
@@ -121,6 +127,7 @@ export class Holdings {
     await named.release(rowless, { kind: 'leftover' })
     for (const pending of [...holdings.#interrupted.values()])
       if (!holdings.ownPin(pending.key)) await holdings.requestWritten(pending)
+    for (const key of holdings.#repinned.keys()) if (!roots.has(cidOfKey(key))) await holdings.forgetRepinned(key)
     return holdings
   }
 
@@ -200,10 +207,23 @@ export class Holdings {
     return this.#deps.roots.has(cid) && !this.#leavingCopy(key)
   }
 
-  /** The pinned roots that belong to no replica or own copy. An import without a running peer leaves such roots. */
+  /** The roots that were pinned without a running peer: those without a replica or own copy, and repinned ones. */
   unregistered(): CID[] {
-    const isKnown = (key: string): boolean => this.#own.has(key) || this.#replicas.has(key) || !!this.#leavingCopy(key)
-    return [...this.#deps.roots.list()].filter((cid) => !isKnown(pinKey(cid)))
+    return [...this.#deps.roots.list()].filter((cid) => this.isUnregistered(pinKey(cid)))
+  }
+
+  isUnregistered(key: string): boolean {
+    return this.#repinned.has(key) || !(this.#own.has(key) || this.#replicas.has(key) || this.#leavingCopy(key))
+  }
+
+  repinned(key: string): readonly CID[] | undefined {
+    return this.#repinned.get(key)
+  }
+
+  async forgetRepinned(key: string): Promise<void> {
+    const cids = this.#repinned.get(key) ?? []
+    await this.#deps.table.write(cids.map((cid) => ({ delete: repinnedPrefix + cid.toString() })))
+    this.#repinned.delete(key)
   }
 
   copyUnder(name: string | CID): GuardedCopy | undefined {
@@ -414,7 +434,7 @@ export class Holdings {
         const rows = table.prepare([{ delete: prefix + key }])
         const names = this.#replicas.has(key) ? [] : [key + partialSuffix, ...(isGroupKey(key) ? [key] : [])]
         const change = { edits: releasesOf(names), rows, reason, subject: pinnedCidOf(copy.pin) }
-        const isShared = this.#replicas.has(key) || this.#own.has(key)
+        const isShared = this.#replicas.has(key) || this.#own.has(key) || this.#repinned.has(key)
         await (isGroupKey(key) || isShared ? named.change(change) : roots.remove(cidOfKey(key), change))
       } catch (error) {
         if (!copies.has(key)) restore()
