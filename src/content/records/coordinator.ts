@@ -63,6 +63,15 @@ interface Issued {
   readonly known: Map<PeerId, Answer>
 }
 
+/** A read that has fewer answers than it wanted. */
+interface ShortRead {
+  readonly plan: Plan
+  readonly asked: Asked
+  readonly call: QuorumCall
+  /** The answers to the search beyond the owners, if there was one. */
+  readonly searched: ReadonlyMap<PeerId, Answer>
+}
+
 export type { Asked }
 
 /** Owners that were asked to store a value along with their vote. Each function resolves to whether the owner did. */
@@ -114,8 +123,8 @@ export class QuorumCoordinator {
       const isPlainWrite = what === 'write' && asked.level === undefined && !asked.isStrict
       const isSettled = isPlainWrite || (isEnough && isConclusive(plan.groups[0]!, call.answers))
       if (!isSettled) {
-        const searched = isEnough ? await this.#search(key, plan, asked, outcome) : []
-        outcome.doubt = this.#doubt(key, outcome, new Map([...call.answers, ...searched]))
+        const searched = isEnough ? await this.#search(key, plan, asked, outcome) : new Map()
+        if (!outcome.isEnough) outcome.doubt = await this.#doubt(key, { plan, asked, call, searched }, outcome)
       }
       this.#repair(key, plan, call, outcome.set).catch((error: unknown) =>
         this.#deps.log.debug(`could not update the outdated copies of record '${key}': ${sentenceOf(error)}`),
@@ -219,12 +228,26 @@ export class QuorumCoordinator {
     throw new RecordsError(epoch === rings.epoch ? 'QUORUM_UNAVAILABLE' : 'RING_CHANGED', sentence, { retryable: true })
   }
 
-  #doubt(key: string, { set, isEnough }: Outcome, answers: ReadonlyMap<PeerId, Answer>): Error | undefined {
-    if (isEnough || !isRemoved(set)) return undefined
+  /**
+   * The error of a read that has found no value although silent members may have one. Owners that seem alive may only
+   * be slow, so it waits for their outstanding answers first, and merges them into `outcome`.
+   */
+  async #doubt(key: string, { plan, asked, call, searched }: ShortRead, outcome: Outcome): Promise<Error | undefined> {
+    const { silence, membership, rules } = this.#deps
+    const about = { unknown: `cannot tell whether '${shownKey(key)}' exists`, partition: partitionOf(key) }
+    const isSlow = (peer: PeerId): boolean => plan.livenessOf(peer) === 'alive' && !call.answers.has(peer)
 
-    const { silence, membership } = this.#deps
-    const unknown = `cannot tell whether '${shownKey(key)}' exists`
-    return silence.doubt(attendanceOf(membership, key, answers), { unknown, partition: partitionOf(key) })
+    for (;;) {
+      const heard = call.answers.size
+      outcome.set = rules.merge(outcome.set, this.#outcome(key, plan, call, false).set)
+      if (!isRemoved(outcome.set)) return undefined
+
+      const doubt = silence.doubt(attendanceOf(membership, key, new Map([...call.answers, ...searched])), about)
+      if (!doubt || asked.isStrict || !plan.groups[0]!.owners.some(isSlow)) return doubt
+
+      await abortable(call.untilAnswers(heard + 1, recordTimes.recordMs), asked.signal)
+      if (call.answers.size === heard) return doubt
+    }
   }
 
   async #writeOnce(write: Write, asked: Asked): Promise<Outcome> {

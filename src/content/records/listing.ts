@@ -64,7 +64,7 @@ export async function listRecords(
   const request: Request = { type: 'list', prefix, after, limit: most }
   const { pages, unreached } = await askAll(deps, async (peer) => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
-    return { ...checkedPage(deps, page, { prefix, after }), peer, isNew: page.isNew }
+    return { ...checkedPage(deps, page, { prefix, after }), peer, isNew: page.isNew === true }
   })
   signal?.throwIfAborted()
 

@@ -127,12 +127,12 @@ const answer = maps('answer', 'type', {
   epoch: { claims },
   refused: { code: text('code', 64), sentence: sentence('sentence', 4_096), hasLayouts: flag },
   /** `isPartial`: the sender has not received all of the key's partition. `isNew`: nor all of any other. */
-  record: { set: nullable(set), isOwner: flag, isPartial: flag, isNew: flag },
+  record: { set: nullable(set), isOwner: flag, isPartial: flag, isNew: maybe(flag) },
   /** `news`: for each record the merged set, or null if it equals the one sent or `tells` was false. */
   kept: { news: list('answer', nullable(set), recordLimits.perMessage), isOwner: flag },
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
-  records: { records, more: flag, isNew: flag },
+  records: { records, more: flag, isNew: maybe(flag) },
   past: { writes: list('history', bytes('write', recordLimits.pastBytesMax), recordLimits.pastMax) },
   hashes: {
     hashes: list('list of hashes', bytes('hash', hashBytes), recordLimits.rangesMax),

@@ -331,6 +331,11 @@ export class Records implements AsyncDisposable {
     return foundOf(key, this.#components.replica.read(key)?.set ?? emptySet)
   }
 
+  /** True if this member stores every record, as in a cluster of at most `copies` members. */
+  ownsAll(): boolean {
+    return this.#components.rings.ownsAll(this.#components.membership.self)
+  }
+
   isOwner(key: string): boolean {
     return this.#components.rings.isOwner(partitionOf(key))
   }

@@ -189,7 +189,9 @@ function sealedRecords(deps: PrivateRecordsDeps, { id, name }: { id: string; nam
     remove: (key, options) => records.remove(keyOf(key), options),
     async list(prefix, options) {
       const read = await records.list(prefixOf(prefix), options)
-      return mapRead(read, (page) => ({ ...page, entries: page.entries.map(opened) }))
+      // The list of this folder's definition or removal has one record at most.
+      const isWhole = prefixOf(prefix) !== prefix && acceptPartial(read).entries.length > 0
+      return mapRead(isWhole ? acceptPartial(read) : read, (page) => ({ ...page, entries: page.entries.map(opened) }))
     },
     isOwner: (key) => records.isOwner(keyOf(key)),
     beforeListing: (prefix, prepare) => records.beforeListing(prefixOf(prefix), prepare),

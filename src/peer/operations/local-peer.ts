@@ -337,7 +337,9 @@ export class LocalPeer implements Peer {
         yield { peerId: peer, addresses, via }
       }
 
-      const doubt = isFound ? undefined : await reading.doubtOfAbsence(`no reachable peer provides ${root}`, { signal })
+      const doubt = isFound
+        ? undefined
+        : await reading.doubtOfAbsence({ root, path: [] }, `no reachable peer provides ${root}`, { signal })
       if (doubt) throw doubt
     })
   }

@@ -8,9 +8,9 @@ import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { PinsError } from '../../content/pins/errors.ts'
-import { pinPrefix } from '../../content/pins/pin.ts'
+import { pinKey, pinOf, pinPrefix } from '../../content/pins/pin.ts'
 import { type Block, isPrivateBlock } from '../../core/block.ts'
-import { Inconclusive } from '../../core/inconclusive.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import type { BlockStore, FetchOptions } from '../../core/ports.ts'
 import type { Ref } from '../../core/ref.ts'
 import type { Space } from '../../folders/private/private-folder.ts'
@@ -164,21 +164,26 @@ export class Reading {
   }
 
   /** Replaces "not found" by "unavailable" if members that do not answer may have the path or the content. */
-  async #explained(error: unknown, { doubt }: Resolved, signal: AbortSignal): Promise<unknown> {
-    if (codeOf(error) === 'PATH_NOT_FOUND') return doubt ?? error
+  async #explained(error: unknown, resolved: Resolved, signal: AbortSignal): Promise<unknown> {
+    if (codeOf(error) === 'PATH_NOT_FOUND') return resolved.doubt ?? error
     if (codeOf(error) !== 'NO_PROVIDERS') return error
-    return (await this.doubtOfAbsence(sentenceOf(error), { signal })) ?? error
+    return (await this.doubtOfAbsence(resolved, sentenceOf(error), { signal })) ?? error
   }
 
-  /** The error for content that was not found, if enough members are silent to hide all copies of a pin. */
-  async doubtOfAbsence(failure: string, { signal }: Abortable): Promise<Error | undefined> {
+  /** The error for content that was not found, if a silent member holds it or enough are silent to hide any content. */
+  async doubtOfAbsence({ root, space }: Resolved, failure: string, { signal }: Abortable): Promise<Error | undefined> {
     const components = this.#online()?.components
-    if (components?.members.standing !== 'member') return undefined
+    if (components?.members.standing !== 'member' || components.records.ownsAll()) return undefined
 
-    const pins = await components.records.list(pinPrefix, { limit: 1, signal })
-    if (!(pins instanceof Inconclusive)) return undefined
+    // A private CID must not reach other members.
+    const key = space || isPrivateBlock(root) ? undefined : pinKey(root)
+    const read = await components.records.list(key ?? pinPrefix, { limit: 1, signal })
+    const { entries, unreached } = acceptPartial(read)
+    const pin = entries.filter((record) => record.key === key).map((record) => pinOf(record))[0]
+    const sources = pin ? [...pin.holders, ...pin.pinRequests.map(({ by }) => by)] : []
+    if (!(read instanceof Inconclusive) && !sources.some((peer) => unreached.includes(peer))) return undefined
 
-    const why = `${pins.partial.unreached.length} of the members did not answer, and may have the content: ${failure}`
+    const why = `${unreached.length} of the members did not answer, and may have the content: ${failure}`
     return new PinsError('PINS_UNREACHED', why, { retryable: true })
   }
 

@@ -51,6 +51,35 @@ for (const [who, size, settings] of [
     assert.equal((await machines.call(names.get('absent'))).value, null)
   })
 
+test('a read waits for slow owners before it gives up', async () => {
+  using machines = await simulatedCluster(5)
+  const { names } = machines[0].peer
+  await machines.call(setNames(machines[1]))
+
+  machines.freeze(1, 2, 3, 4)
+  const reads = Promise.all(Array.from({ length: 25 }, async (_, at) => (await names.get(`n/${at}`)).value))
+  await machines.run(2_500)
+  machines.cluster.healAll()
+
+  assert.deepEqual(await machines.call(reads), [...Array(24).fill('value'), null])
+})
+
+test('content whose only holder is silent is unavailable, and unknown content is not found', async () => {
+  using machines = await simulatedCluster(5)
+  const { call } = machines
+  const { peer } = machines[0]
+  const { cid } = await call(peer.add(contentOf('text'), { copies: 1, wait: 1 }))
+  const unknown = await call(peer.add(contentOf('other'), { onlyHash: true }))
+  const { holders } = await call(peer.status(cid))
+  const holder = machines.findIndex(({ sim }) => sim.peer === holders[0])
+  const reader = machines[holder === 1 ? 2 : 1].peer
+
+  machines.freeze(...new Set([0, holder]))
+
+  await assert.rejects(call(textOf(reader.cat(cid))), { code: 'PINS_UNREACHED' })
+  await assert.rejects(call(textOf(reader.cat(unknown.cid))), { code: 'NO_PROVIDERS' })
+})
+
 test('a member that is cut off adds, names, shares and reads its own content', async () => {
   using machines = await simulatedCluster(8)
   const { call } = machines
