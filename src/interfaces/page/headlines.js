@@ -143,7 +143,7 @@ function specialWords({ id, kind, peerId, folder }) {
 /** @type {Words} */
 const openNetworkWords = [
   'This machine is in the open network',
-  'It keeps its cluster’s content, but shares none of it.',
+  'It keeps its cluster’s content, but shares none of it. Set the network to private, and restart potluck.',
 ]
 
 /**

@@ -22,7 +22,8 @@ const toFolder = (folder) => (folder === undefined ? undefined : [`Open ${folder
  * @param {Viewer} viewer
  * @returns {Way | undefined}
  */
-export function wayForProblem({ kind, peerId, folder }, { self, isAdmin, nameOf }) {
+export function wayForProblem({ id, kind, peerId, folder }, { self, isAdmin, nameOf }) {
+  if (id === 'membership/open') return ['Open the settings', to('settings')]
   if (kind === 'absent' && peerId && isAdmin) return [`Forget ${nameOf(peerId)} …`, to('machines', peerId, 'forget')]
   if (kind === 'kit') return ['See the recovery kits', to('home', 'kits')]
   if (kind === 'key') return keys

@@ -93,6 +93,8 @@ function machinesText(members, folders, now) {
     const here = members.length - away.length
     return `${names} ${away.length === 1 ? 'is' : 'are'} offline${seen ? `, ${seen}` : ''}; ${here} of ${members.length} machines ${here === 1 ? 'is' : 'are'} online.`
   }
+  if (members.length === 0) return ''
+
   // Mention the latest change, so that the user can see that syncing works.
   const last = folders.flatMap(({ changes }) => changes.slice(0, 1)).sort((a, b) => b.at.localeCompare(a.at))[0]
   const change = last ? ` The last change came from ${last.machine}, ${agoText(last.at, now)}.` : ''
