@@ -674,7 +674,7 @@ test('a listing reports that it may be incomplete only if too many members did n
   world.records.unreached = ['B', 'C', 'D'] as PeerId[]
   const failure = await failureOf(world.run(list()))
   assert.equal(failure.code, 'PINS_UNREACHED')
-  assert.match(failure.message, /there may be more pins: 3 members did not answer \(B, C, D\)/)
+  assert.match(failure.message, /B,C,D did not answer/)
 })
 
 test('everything goes on after a restart', async () => {

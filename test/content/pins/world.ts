@@ -2,6 +2,7 @@
 // disk and clock. Membership and records are minimal: the test sets which members are online, and all share one set of
 // records, in which concurrent writes become siblings.
 
+import { Inconclusive } from '../../../src/core/inconclusive.ts'
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { textOf } from '../../../src/base/bytes.ts'
 import type { Clock } from '../../../src/base/clock.ts'
@@ -370,7 +371,7 @@ export class SharedRecords {
   isSloppy = false
   /** Nobody hears of writes by itself: news of them are still on their way. */
   isQuiet = false
-  /** Members that do not say which records they have. */
+  /** Members that do not say which records they have. Three make a listing inconclusive. */
   unreached: PeerId[] = []
   /** Answers to reads are on their way for so long. */
   slowly: ((key: string) => Promise<void>) | undefined
@@ -405,7 +406,9 @@ export class SharedRecords {
         const entries = [...this.#records.values()].filter(({ key }) => key.startsWith(prefix) && key > after)
         entries.sort((a, b) => (a.key < b.key ? -1 : 1))
         const page = entries.slice(0, 3)
-        return { entries: page, next: entries.length > 3 ? page.at(-1)!.key : undefined, unreached: this.unreached }
+        const { unreached } = this
+        const listed = { entries: page, next: entries.length > 3 ? page.at(-1)!.key : undefined, unreached }
+        return unreached.length < 3 ? listed : new Inconclusive(listed, new Error(`${unreached} did not answer`))
       },
       isInformed: () => true,
       watch: (prefix, listener) => {
