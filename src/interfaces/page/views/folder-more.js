@@ -109,7 +109,7 @@ const endings = {
   }),
   end: (name) => ({
     title: `Remove ${name} from all machines?`,
-    text: 'Its earlier versions and deleted files are removed, and cannot be restored. The current files stay in the directories where the folder is synchronized. Links to a fixed version work until you revoke them.',
+    text: 'Its earlier versions and deleted files are removed. For 7 days, this can be undone from the command line. The current files stay in the directories where the folder is synchronized. Links to a fixed version work until you revoke them.',
     verb: 'Remove it',
     operation: 'folder/rm',
     done: `${name} was removed; its files stay`,
