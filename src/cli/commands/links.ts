@@ -7,6 +7,7 @@ import * as commands from '../../advice/commands.ts'
 import type { LinkInfo } from '../../api/links.ts'
 import type { LongOptions } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import { formatSize, givenSize, parseSize } from '../../core/units.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
 import { askLine } from '../ask.ts'
@@ -125,8 +126,10 @@ async function refOfPath(
   { upload, ...options }: LongOptions & { upload: boolean | undefined },
 ): Promise<string> {
   const { signal } = options
+  // An incomplete list still has every folder that is open here.
+  const listed = untilGap(peer.folders.list({ signal }), () => {})
   // Listing fails on a machine that is not a member, which has no folders.
-  const folders = await Array.fromAsync(peer.folders.list({ signal })).catch(() => [])
+  const folders = await Array.fromAsync(listed).catch(() => [])
   const folder = folders.find((one) => one.path !== null && `${path}${sep}`.startsWith(`${one.path}${sep}`))
   if (folder)
     return [folder.name, ...path.slice(folder.path!.length).split(sep)].filter((part) => part !== '').join('/')

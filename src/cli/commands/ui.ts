@@ -7,7 +7,9 @@ import * as systemCommands from '../../advice/system.ts'
 import type { Pairing } from '../../api/devices.ts'
 import type { Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
 import { shellQuote } from '../../base/shell-word.ts'
+import { untilGap } from '../../core/inconclusive.ts'
 import { formatTime, parseTime } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { isInteractive } from '../agree.ts'
@@ -65,7 +67,7 @@ export const registerUi: Register = (parent) =>
 
 /** Asks which private folders the device may use. Returns undefined for the default: all that are not private. */
 async function foldersForDevice({ peer, output, signal }: OnPeer): Promise<string[] | undefined> {
-  const all = await Array.fromAsync(peer.folders.list({ signal }))
+  const all = await Array.fromAsync(untilGap(peer.folders.list({ signal }), (gap) => output.warn(sentenceOf(gap))))
   const { offered = [], plain = [] } = Object.groupBy(all, (folder) => (folder.private ? 'offered' : 'plain'))
   await sayHidden({ peer, output, signal })
   const chosen = await choosePrivate(offered, 'the device', signal)

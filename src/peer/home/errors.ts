@@ -118,11 +118,13 @@ export interface ShownError {
 
 /** An error that the running peer returned through the API. */
 export class RelayedError extends Error {
+  readonly code: string
   readonly shown: ShownError
 
   constructor(shown: ShownError) {
     super(shown.message)
     this.name = 'RelayedError'
+    this.code = shown.code
     this.shown = shown
   }
 }

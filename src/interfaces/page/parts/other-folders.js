@@ -29,7 +29,9 @@ export function useOtherFolders() {
  * @param {string} name
  */
 export async function exactName(name) {
-  const named = /** @type {ListedFolder[]} */ (await ask('folder/ls')).filter((one) => one.name === name)
+  const named = /** @type {ListedFolder[]} */ (await ask('folder/ls', { partial: true })).filter(
+    (one) => one.name === name,
+  )
   const open = named.filter(({ files }) => files !== null)
   const shown = open.length > 1 ? open.find(({ path }) => path !== null) : open[0]
   return (named.length > 1 && shown?.id) || name

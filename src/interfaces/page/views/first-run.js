@@ -127,7 +127,7 @@ function FolderStep({ next }) {
   const [isSharing, setSharing] = useState(false)
   const openCount = useLive((/** @type {{ folders?: unknown[] }} */ live) => live.folders?.length)
   /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').ListedFolder[]>>} */
-  const { value: folders = [], isLoading, reload } = useAnswer('folder/ls')
+  const { value: folders = [], isLoading, reload } = useAnswer('folder/ls', { partial: true })
   // Poll, because the folders of a cluster arrive only a moment after this machine has joined it.
   const now = useNow(2_000)
   useEffect(() => void (isLoading || reload()), [now, openCount])

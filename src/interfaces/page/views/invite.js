@@ -125,7 +125,7 @@ const RoleAndExpiry = ({ role, expiry, once, folders, onChange }) => html`
 /** @param {{ chosen: string[], onChange: (ids: string[]) => void }} props */
 function FolderGrants({ chosen, onChange }) {
   /** @type {ReturnType<typeof useAnswer<import('../../../api/folders.ts').ListedFolder[]>>} */
-  const { value: all = [] } = useAnswer('folder/ls')
+  const { value: all = [] } = useAnswer('folder/ls', { partial: true })
   const offered = all.filter((folder) => folder.private && !folder.readOnly)
   if (offered.length === 0) return null
   const toggle = (/** @type {string} */ id) => (/** @type {boolean} */ isOn) =>
