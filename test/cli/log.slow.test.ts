@@ -7,6 +7,7 @@ import { Machine } from '../compat/old-cluster.ts'
 import { ok, writeTree } from '../compat/peers.ts'
 import { reservedPort } from '../twins/ports.ts'
 import { Program } from '../twins/program.ts'
+import { until } from '../twins/until.ts'
 
 async function startVerbose(program, name, invite, ...flags) {
   const machine = new Machine(name, program)
@@ -95,4 +96,22 @@ test('a running peer follows log.level, and a path cannot forge a line', async (
   assert.equal(log.match(/has a new secret/g).length, 1)
   assert.match(log, /home\\u000aerror: forged/)
   assert.doesNotMatch(log, /^(error|debug): /m)
+})
+
+test('a peer that joined while running logs by name who goes away and returns', async () => {
+  await using program = await Program.open()
+  const nas = await program.start('nas', '--name', 'nas')
+  const laptop = await program.start('laptop')
+  let log = ''
+  laptop.process.stderr.on('data', (chunk) => {
+    log += chunk
+  })
+  await ok(laptop, 'join', (await ok(nas, 'invite')).line)
+  await until('the name', async () => (await laptop.run('members')).lines.some(({ name }) => name === 'nas'))
+
+  await nas.end('SIGKILL')
+  await until('the absence', () => log.includes('member nas does not answer any more'))
+
+  await program.start('nas', '--listen', nas.addresses[0].replace(/\/p2p\/.*/, ''))
+  await until('the return', () => log.includes('member nas answers again'))
 })

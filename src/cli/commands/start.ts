@@ -107,6 +107,14 @@ function logForm(given: unknown = 'plain'): LogForm {
   throw new NodeError('REQUEST_INVALID', `--log must be one of ${logForms.join(', ')}, not '${given}'`)
 }
 
+/** Shows machines by name in the log. A peer gets a new map of names when it joins a cluster. */
+function followNames(output: Context['output'], peer: Pick<LocalPeer, 'follow'>): () => void {
+  return peer.follow(({ machines }) => {
+    output.names = machines.names
+    return () => {}
+  })
+}
+
 async function start(
   context: Context,
   flags: Partial<Config>,
@@ -163,7 +171,7 @@ async function start(
   if (peer.settings.network === 'open' && peer.settings.bootstrap.length === 0)
     output.say(`no bootstrap peers are set; ${publicBootstrapHint}`)
   if (opens) await showPage(output, peer.page.link())
-  output.names = peer.machineNames
+  scope.defer(followNames(output, peer))
   loaded()
   await runUntilStopped({ output, signal }, peer)
 }

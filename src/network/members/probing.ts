@@ -42,6 +42,7 @@ export class Probing implements Worker {
   readonly #detector: Detector
   readonly #rumours = new Rumours()
   readonly #latencies = new Map<PeerId, number>()
+  readonly #loggedAway = new Set<PeerId>()
   readonly #stop = new AbortController()
   readonly #until = { signal: this.#stop.signal }
   #forOthers = 0
@@ -188,7 +189,7 @@ export class Probing implements Worker {
   }
 
   #do(action: DetectorAction): void {
-    const { memberList, log, onLiveness } = this.#deps
+    const { memberList, onLiveness } = this.#deps
     if (action.kind === 'ping') void this.#probe(action)
     else if (action.kind === 'ask') for (const helper of action.helpers) void this.#ask(helper, action)
     else if (action.kind === 'refute') memberList.refute(action.incarnation)
@@ -197,9 +198,19 @@ export class Probing implements Worker {
       this.#rumours.addOpinion(action.opinion)
       if (action.urgent) this.#publish([action.opinion])
     } else {
-      if (action.liveness === 'dead') log.info(`member ${action.peer} does not answer any more`)
+      this.#logLiveness(action)
       onLiveness()
     }
+  }
+
+  #logLiveness({ peer, liveness }: Extract<DetectorAction, { liveness: string }>): void {
+    const { log } = this.#deps
+    if (liveness === 'dead') {
+      this.#loggedAway.add(peer)
+      log.info(`member ${peer} does not answer any more`)
+    }
+
+    if (liveness === 'alive' && this.#loggedAway.delete(peer)) log.info(`member ${peer} answers again`)
   }
 
   async #probe({ probe, peer, withinMs }: DetectorAction & { kind: 'ping' }): Promise<void> {
