@@ -74,6 +74,14 @@ export class DavCall {
     return await resourceIn(folder, path.slice(1))
   }
 
+  /** Locates what a request deletes or moves. During a first scan, that would miss a part of a directory. */
+  async locateToRemove(): Promise<Resource> {
+    const { folder, names } = await this.locate('write')
+    await folder.completeness.require(this.signal, names)
+
+    return await resourceIn(folder, names)
+  }
+
   /** Runs `work` while no other request changes the folder, so that its checks still hold when it writes. */
   change<T>(work: (resource: Resource) => Promise<T>, path: Path = this.path): Promise<T> {
     return this.services.served.change(this.grant, folderOf(path), { signal: this.signal }, async (folder) => {

@@ -43,7 +43,7 @@ export async function transfer(call: DavCall): Promise<void> {
   const overwrite = call.header('overwrite')?.toUpperCase() ?? 'T'
   if (overwrite !== 'T' && overwrite !== 'F') throw new Refusal(400, 'Overwrite must be T or F')
   const isMove = call.request.method === 'MOVE'
-  const source = await call.locate(isMove ? 'write' : 'read')
+  const source = isMove ? await call.locateToRemove() : await call.locate('read')
   const isDirectory = requireEntry(source).item.type === 'folder'
   const isDeep = !isDirectory || (isMove ? call.depth('infinity') : call.depth('0', 'infinity')) === 'infinity'
   const target = await call.locate('write', to).catch((error: unknown) => {

@@ -105,6 +105,8 @@ export async function mkcol(call: DavCall): Promise<void> {
 
 export async function erase(call: DavCall): Promise<void> {
   const { locks, properties } = call.services
+  await call.locateToRemove()
+
   await call.change(async (resource) => {
     requireBelowTop(resource)
     if (requireEntry(resource).item.type === 'folder') call.depth('infinity')

@@ -10,6 +10,7 @@ import { codeOf, sentenceOf } from '../../base/errors.ts'
 import type { Reporting } from '../../core/progress.ts'
 import { times } from '../../core/times.ts'
 import { settleLimits } from '../../folders/disk/scan/deletion-pace.ts'
+import { FoldersError } from '../../folders/errors.ts'
 import { folderLimits } from '../../folders/limits.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
@@ -110,7 +111,15 @@ export async function beforeSnapshot(
     isPatient: true,
     signal,
   })
-  for (const { error } of unscanned) if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+
+  for (const { error } of unscanned) {
+    if (error instanceof Error && error.name === 'AbortError') {
+      const why = `no snapshot was taken: the folder '${folder.options.name}' was paused or closed during its scan`
+      throw new FoldersError('FOLDER_PAUSED', why, { retryable: true, cause: error })
+    }
+    if (codeOf(error) !== 'FOLDER_PAUSED') throw error
+  }
+
   return omissionsOf(findings)
 }
 

@@ -33,6 +33,8 @@ async function assertIncomplete({ call }, { peer }) {
     peer.cat('files/other'),
     folders.files('files'),
     folders.zip('files'),
+    folders.versions('files'),
+    folders.diff('files', 1),
   ]
   await call(Promise.all(reads.map((read) => assert.rejects(Array.fromAsync(read), incomplete))))
 }
@@ -65,7 +67,38 @@ test('the first scan outlasts a crash, and protocols answer with 503 meanwhile',
     clients.s3('GET', '/files?list-type=2'),
     clients.s3('HEAD', '/files/other'),
     clients.webdav('PROPFIND', '/files/'),
+    clients.webdav('DELETE', '/files/other'),
     clients.gateway('/name/files/'),
   ]
   await machines.call(Promise.all(requests.map((request) => assert.rejects(request, { status: 503 }))))
+})
+
+test('a part of a folder is not copied, deleted, moved or kept as a snapshot', async () => {
+  using machines = await simulatedCluster(2)
+  const { folders } = machines[1].peer
+  await shareHalfway(machines)
+
+  const calls = [
+    folders.restore('files', machines.cluster.time.nowMs, { output: '/dev/null/copy' }),
+    folders.snapshot('files', 'part'),
+    folders.delete('files', 'other'),
+    folders.deleteMany('files', ['other']),
+    folders.move('files', 'other', 'moved'),
+    folders.moveMany('files', ['other'], 'moved'),
+  ]
+  await machines.call(Promise.all(calls.map((call) => assert.rejects(call, incomplete))))
+})
+
+test('a snapshot that waits for the scan says that a pause has ended it', async () => {
+  using machines = await simulatedCluster(1)
+  const { folders } = machines[0].peer
+  const { resume } = await shareHalfway(machines)
+  const refused = assert.rejects(folders.snapshot('files', 'part'), { code: 'FOLDER_PAUSED', message: /no snapshot/ })
+  await machines.run(1_000)
+
+  const paused = folders.pause('files')
+  await machines.run(1_000)
+  resume()
+
+  await machines.call(Promise.all([refused, paused]))
 })

@@ -27,6 +27,8 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
   return {
     deleteMany: (name, files, options = {}) =>
       change(name, options, async (folder, how) => {
+        await requireListed(folder, files, how.signal)
+
         const { nodes, state } = folder.state
         const atMs = Math.max(0, Math.floor(clock.nowMs()))
         return { atMs, ...(await applyAll(folder, files, how, (names) => planDelete(nodes, state.top, names))) }
@@ -46,6 +48,8 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
       }),
     moveMany: (name, files, to, { keepBoth, ...options } = {}) =>
       change(name, options, async (folder, how) => {
+        await requireListed(folder, files, how.signal)
+
         const { nodes, state } = folder.state
         const target = pathOf(to).length === 0 ? [] : newPath(to)
         const targets = new Targets(folder, listings)
@@ -79,6 +83,23 @@ export function folderBatches(deps: FolderFilesDeps, listings: ListingCache): Me
   }
 }
 
+function requirePaths(files: readonly string[]): void {
+  requireBatch(files)
+  if (files.some((file) => typeof file !== 'string'))
+    throw new NodeError('REQUEST_INVALID', 'files must be a list of paths')
+}
+
+/** Throws FOLDER_INCOMPLETE if a change of these paths could miss files that the first scan has not reached. */
+async function requireListed(
+  { completeness }: OpenFolder,
+  files: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  requirePaths(files)
+
+  for (const file of files) await completeness.require(signal, pathOf(file))
+}
+
 /** Plans every path against the same state, and applies all plans that succeeded as one change. */
 async function applyAll(
   { state }: OpenFolder,
@@ -86,9 +107,7 @@ async function applyAll(
   how: ChangeOptions,
   plan: (names: string[]) => Promise<Put[]>,
 ): Promise<{ done: string[]; failed: FileFailure[] }> {
-  requireBatch(files)
-  if (files.some((file) => typeof file !== 'string'))
-    throw new NodeError('REQUEST_INVALID', 'files must be a list of paths')
+  requirePaths(files)
   const plans: Put[][] = []
   const [done, failed]: [string[], FileFailure[]] = [[], []]
   for (const file of outermost(files)) {

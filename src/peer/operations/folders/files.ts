@@ -75,8 +75,10 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
     put: (name, file, content, options = {}) =>
       operations.run(options, (signal) => putFile(deps, [name, file, content, { ...options, signal }])),
     delete: (name, file, options = {}) =>
-      change(name, options, async ({ state }, how) => {
+      change(name, options, async ({ state, completeness }, how) => {
         const names = pathOf(file)
+        await completeness.require(how.signal, names)
+
         const shown = await state.nodes.shownAt(state.state.top, names)
         if (!shown) throw unknownPath(file)
         if (shown.item.type !== 'folder') await state.put([{ names, item: undefined }], how)
@@ -85,7 +87,9 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
       }),
     move: (name, from, to, options = {}) =>
       change(name, options, async (folder, how) => {
-        const { state } = folder
+        const { state, completeness } = folder
+        await completeness.require(how.signal, pathOf(from))
+
         const paths = await pathsOfMove(
           new Targets(folder, listings),
           pathOf(from),
@@ -114,9 +118,11 @@ export function folderFiles(deps: FolderFilesDeps, listings: ListingCache): Meth
   }
 }
 
+type Work<T> = (folder: OpenFolder, how: ChangeOptions & { signal: AbortSignal }) => Promise<T>
+
 /** Runs a change of a folder as an operation. `work` must pass `how` on to the folder's state. */
 export function changerOf({ operations, needFolders }: FolderFilesDeps) {
-  return <T>(name: string, options: ChangeOptions, work: (folder: OpenFolder, how: ChangeOptions) => Promise<T>) =>
+  return <T>(name: string, options: ChangeOptions, work: Work<T>) =>
     operations.run(options, (signal) =>
       needFolders().write(name, signal, (folder) =>
         work(writable(folder), { signal, protectsRules: options.protectsRules }),

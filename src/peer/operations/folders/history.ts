@@ -32,21 +32,27 @@ export function folderHistory(
       operations.stream(options, async function* (signal) {
         await commitPendingDeletions(clock, needFolders().get(name), signal)
         using handle = await needFolders().read(name, signal)
+        const doubt = await handle.folder.completeness.doubt(signal, pathOf(file))
+
         const { nodes, state } = handle.folder.state
         const found = await historyWithBucket(nodes, state, { most, names: pathOf(file) })
         yield* found.map(changeOf)
+        if (doubt) throw doubt
       }),
     diff: (name, sinceMs, { snapshot, ...options } = {}) =>
       operations.stream(options, async function* (signal) {
         await commitPendingDeletions(clock, needFolders().get(name), signal)
         using handle = await needFolders().read(name, signal)
-        const { nodes, state } = handle.folder.state
         requireTimeOrSnapshot('sinceMs', sinceMs, snapshot)
+        const doubt = await handle.folder.completeness.doubt(signal)
+
+        const { nodes, state } = handle.folder.state
         const kept = snapshot === undefined ? undefined : await handle.folder.kept.snapshots.open(snapshot, { signal })
         const changes = kept
           ? await changedSinceSnapshot(nodes, kept, state.top)
           : changedSince(nodes, state.top, sinceMs)
         for await (const change of changes) yield changeOf(change)
+        if (doubt) throw doubt
       }),
     restore: (name, atMs, { file, output, ...options } = {}) =>
       operations.run(options, async (signal) => {

@@ -103,6 +103,8 @@ export async function restoreTo(
 ): Promise<RestoredFolder> {
   const { names, atMs, signal } = request
   using handle = await folders.read(name, signal)
+  if (request.snapshot === undefined) await handle.folder.completeness.require(signal, names)
+
   const { state } = handle.folder
   const steps: RestoreStep[] = []
   const allows = (step: RestoreStep): boolean => !step.gap || steps.push(step) > 0

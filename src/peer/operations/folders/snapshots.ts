@@ -55,6 +55,9 @@ export function folderSnapshots({
         const lockedUntilMs = lockMs === undefined ? undefined : Number(lockMs)
         const unshared = await catchUp(needFolders(), name, signal)
         const { folder, taken } = await needFolders().write(name, signal, async (folder) => {
+          // The rest of a first scan on this machine is reported in `unshared`.
+          if (folder.firstScanner) await folder.completeness.require(signal)
+
           return { folder, taken: await folder.kept.snapshots.take(label, { lockedUntilMs, signal }) }
         })
         const lockPending = lockMs !== undefined && !(await announceLock({ clock, log }, folder, signal))
