@@ -78,7 +78,16 @@ export const registerNames: Register = (parent) => {
     examples: ['potluck name watch', 'potluck --json name watch team/ | while read -r change; do …; done'],
     action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
       const initial = flags.initial as true | undefined
-      for await (const info of peer.names.watch(prefix, { initial, signal })) await output.result(info, line(info))
+      let hasWarned = false
+
+      for await (const info of peer.names.watch(prefix, { initial, signal })) {
+        if (info.stale && !hasWarned) {
+          output.warn('too few machines answered: missing names and newer values follow when they are back')
+          hasWarned = true
+        }
+
+        await output.result(info, line(info))
+      }
     }),
   })
   define(name, {

@@ -6,7 +6,7 @@ import { abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Lru } from '../../base/lru.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { acceptPartial } from '../../core/inconclusive.ts'
+import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
 import { counted } from '../../core/units.ts'
 import { parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
@@ -93,7 +93,7 @@ export class Changes extends WakeableWorker {
   async *present(signal: AbortSignal): AsyncGenerator<Found> {
     this.#isBaseline = false
     this.#gap = undefined
-    for await (const { entries, isComplete } of this.#pages(signal)) {
+    for await (const { entries, isComplete, isInconclusive } of this.#pages(signal)) {
       if (!isComplete) this.#gap ??= 'likely'
       for (const listed of entries) {
         // Read a stale entry again. Under a strict policy, a listing cannot distinguish a value that predates the
@@ -103,7 +103,7 @@ export class Changes extends WakeableWorker {
         const unread = this.#unread.get(found.key)
         if (unread && !isNewer(unread.context, found.context)) this.#unread.delete(found.key)
         this.#note(found, true)
-        if (found.winner) yield found
+        if (found.winner) yield isInconclusive ? { ...found, stale: true } : found
       }
     }
   }
@@ -169,18 +169,19 @@ export class Changes extends WakeableWorker {
     throw new RecordsError('QUORUM_UNAVAILABLE', 'a member did not list its names', { retryable: true })
   }
 
-  async *#pages(signal: AbortSignal): AsyncGenerator<ListedVersions> {
+  async *#pages(signal: AbortSignal): AsyncGenerator<ListedVersions & { isInconclusive: boolean }> {
     const source = this.#source
     let tookMs = 0
     for (let after: string | undefined = ''; after !== undefined && source && source === this.#source; ) {
       const askedMs = this.#clock.monotonicMs()
       // An incomplete page removes nothing, and the prefix is listed again when members return.
-      const page: ListedVersions = acceptPartial(await source.listVersions(this.#prefix, { after, signal }))
+      const read = await source.listVersions(this.#prefix, { after, signal })
+      const page: ListedVersions = acceptPartial(read)
       const endedMs = this.#clock.monotonicMs()
       tookMs += endedMs - askedMs
       this.#lastListing = { endedMs, tookMs }
       after = page.next
-      yield page
+      yield { ...page, isInconclusive: read instanceof Inconclusive }
     }
   }
 

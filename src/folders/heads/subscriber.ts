@@ -197,8 +197,9 @@ export class HeadSubscriber extends WakeableWorker {
     })
     const attempt = (root: CID, isAway: boolean): Promise<boolean> => {
       const join = (signal: AbortSignal): Promise<void> => this.#join(root, signal)
+      // Without a state a long search is worthwhile, unless the read will fail as inconclusive anyway.
       const joining =
-        isAway && state.cid
+        isAway && (state.cid || this.doubt)
           ? withDeadline(clock, folderLimits.absentHeadMs, 'fetching a state', join, { signal })
           : join(signal)
       return joining.then(

@@ -113,11 +113,11 @@ function forMissingKey({ reader }: Finding<'kitOutdated' | 'keyUnprinted'>): Adv
 
 function forLost(
   { folder, lost: { away, files, earlier = [] } }: Finding<'unreadable' | 'asleep'>,
-  { isAlone, hasNoPresence }: SafetyFacts,
+  { isAlone, hasNoPresence, waiting }: SafetyFacts,
 ): Advice {
   const hint =
     isAlone && hasNoPresence ? `; if this machine is often offline, run '${commands.configPresence('sometimes')}'` : ''
-  const rest = `; everything else can be read${hint}`
+  const rest = waiting?.isPartial ? hint : `; everything else can be read${hint}`
   const [first] = earlier
   const restore =
     first &&
