@@ -27,6 +27,7 @@ interface Folder {
   readonly disk: FolderDisk
   readonly arrival: Arrival
   readonly isPrivate: boolean
+  readonly access: 'write' | 'read' | 'none'
   readonly replication: { untilFetchable(signal: AbortSignal): Promise<void> }
   /** The head of another machine whose first scan has not arrived in full. */
   readonly firstScanner: Head | undefined
@@ -133,7 +134,10 @@ export class Completeness extends WakeableWorker {
   }
 
   async #gap(signal: AbortSignal): Promise<Gap | undefined> {
-    const { options, state, disk, arrival, firstScanner } = this.#folder
+    const { options, state, disk, arrival, firstScanner, access } = this.#folder
+    // After a revocation the list is final, however far it had got.
+    if (access === 'none') return undefined
+
     const lacks = `the folder '${options.name}' does not list all its files yet`
     if (this.#isScanning())
       return { why: `${lacks}: its first scan has not finished`, isClosing: disk.status().state !== 'paused' }

@@ -80,6 +80,16 @@ test('content whose only holder is silent is unavailable, and unknown content is
   await assert.rejects(call(textOf(reader.cat(unknown.cid))), { code: 'NO_PROVIDERS' })
 })
 
+test('the keys of a private folder that was never created do not count as a folder', async () => {
+  using machines = await simulatedCluster(2)
+  const [{ peer, online }, other] = machines
+  await machines.call(peer.folders.create('diary', { private: true }))
+  await machines.call(online.components.keys.create('interrupted'))
+  await machines.run(15_000)
+
+  assert.equal((await machines.call(Array.fromAsync(other.peer.folders.hidden()))).length, 1)
+})
+
 test('a member that is cut off adds, names, shares and reads its own content', async () => {
   using machines = await simulatedCluster(8)
   const { call } = machines

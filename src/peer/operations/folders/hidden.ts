@@ -47,6 +47,9 @@ async function hiddenFolders(
       .then(acceptPartial, () => void options.signal?.throwIfAborted())
     const isRemoved = found && found.siblings.length > 0 && !found.winner
     if (isRemoved || (granted && found?.winner && keys.nameOf(id))) continue
+    // An interrupted `folder share` leaves keys without a folder. A check of one name stays cautious about those.
+    const isUndefined = found?.siblings.length === 0 && !found.stale
+    if (isUndefined && !granted && name === undefined) continue
     const writers = readersIn(ledger.state, id)
       .filter((peer) => peer !== members.self && levelIn(ledger.state, id, peer) === 'write')
       .filter((peer) => !members.isForgotten(peer))
