@@ -67,6 +67,7 @@ const waiting = object(
       }),
       'the most common reasons',
     ),
+    folders: optional(count('how many of `pins` are folders that are not open here')),
     unreached: list(text<PeerId>(), 'members that did not reply; the count may be incomplete'),
   },
   'under-replicated pins in the cluster that cannot currently get more replicas; present only if this peer is a member',

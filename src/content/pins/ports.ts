@@ -210,6 +210,8 @@ export interface Preview {
 
 /** The cluster's pins that lack copies and cannot get more now, with the most serious reasons. */
 export interface Shortage {
+  /** How many of `pins` are folders, if any. */
+  folders?: number | undefined
   pins: number
   /** `copies`: the fewest that any pin with this reason has, counting proven ones on members that are away. */
   reasons: { why: string; pins: number; cause?: Cause | undefined; copies?: number | undefined }[]

@@ -12,7 +12,7 @@ import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
 import { pinLimits, pinTimes } from './limits.ts'
 import type { Reason } from './messages.ts'
-import { copiesOf, decodePinOf, isOfPin, isWanted, setOfKey } from './pin.ts'
+import { copiesOf, decodePinOf, isOfPin, isWanted, pinSetPrefix, setOfKey } from './pin.ts'
 import type { OnOneSite, Shortage } from './ports.ts'
 import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verdict.ts'
 
@@ -101,8 +101,10 @@ export async function waitingAnywhere(
   // Every record has an owner among the voters, so a record can lack an online owner only if a voter is offline.
   const isVoterAway = votersOf(owners).some(({ peer }) => !presence.seesPeer(peer))
   const isPartial = isVoterAway && away >= Math.min(deps.coordinator.copies, owners.length)
+  const folders = [...counted].filter((set) => !set.startsWith(pinSetPrefix)).length
   return {
     pins: pins + counted.size,
+    ...(folders > 0 && { folders }),
     reasons: distinct,
     unreached,
     ...progress,

@@ -140,6 +140,7 @@ function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down' | 'sites
   return {
     pins: all.reduce((sum, { pins }) => sum + pins, 0),
     reasons: all.flatMap(({ reasons }) => reasons),
+    ...(all.some(({ folders }) => folders) && { folders: all.reduce((sum, { folders = 0 }) => sum + folders, 0) }),
     unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
     ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
     isCopying: all.some(({ isCopying }) => isCopying),

@@ -39,6 +39,7 @@ test('the verdict names folders, and never calls content on one machine safe', (
   assert.equal(said({ folders: [...photos, ...notes] }), 'soon the folder notes is being copied to other machines')
   const full = { pins: 2, reasons: [{ why: 'no room anywhere', pins: 2 }], unreached: [] }
   assert.match(said({ waiting: full }), /^ILL 2 pins have fewer copies/)
+  assert.match(said({ waiting: { ...full, folders: 1 } }), /^ILL 1 pin and 1 folder have fewer copies/)
   assert.match(said({ waiting: full, isOnlyPrivateShort: true }), /^ILL 2 private folders have fewer copies/)
   assert.equal(
     said({ folders: [...photos, ...foldersOf('awaited', 1, 'notes')] }),

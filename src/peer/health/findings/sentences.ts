@@ -142,8 +142,10 @@ export function lostText({ files, paths }: Pick<LostFiles, 'files' | 'paths'>): 
 }
 
 /** How many pins have too few copies, and why. */
-export function waitingText({ pins, reasons }: Shortage, noun = 'pin'): string {
-  const which = pins === 1 ? `1 ${noun} has` : `${pins} ${noun}s have`
+export function waitingText({ pins, folders = 0, reasons }: Shortage, noun = 'pin'): string {
+  const counts = noun === 'pin' ? { pin: pins - folders, folder: folders } : { [noun]: pins }
+  const kinds = Object.entries(counts).flatMap(([kind, count]) => (count > 0 ? counted(count, kind) : []))
+  const which = `${kinds.join(' and ')} ${pins === 1 ? 'has' : 'have'}`
   const why = reasons.map((reason) => (reasons.length > 1 ? `${reason.pins} of them: ${reason.why}` : reason.why))
   return `${which} fewer copies than wanted, and no more can be made for now (${why.join(' · ')})`
 }
