@@ -198,6 +198,7 @@ test('no machine can publish the head of another, and malformed records do not p
       ...head,
       readsRetention: true,
       isScanning: undefined,
+      isFirstScan: undefined,
       acceptsPushes: undefined,
       grouped: undefined,
       sequence: undefined,

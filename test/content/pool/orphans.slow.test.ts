@@ -144,7 +144,7 @@ test('a machine that has returned alone hands all its records to those that join
   const joined = await world.add({})
   joined.program.components.records.change({ copies: 1 })
   await world.pass(0, 3)
-  const known = await world.call(Array.fromAsync(joined.program.online.folders.known(), ({ name }) => name))
+  const known = await world.call(Array.fromAsync(joined.program.peer.folders.list(), ({ name }) => name))
   assert.deepEqual(new Set(names).difference(new Set(known)), new Set())
 })
 
