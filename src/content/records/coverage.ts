@@ -52,6 +52,11 @@ export class PartitionCoverage {
     return this.#base === undefined
   }
 
+  /** True if a member was forgotten since this store last caught up, so that its copies may not be replaced yet. */
+  get hasLostMember(): boolean {
+    return this.#base?.view.members.some(({ peer }) => !this.#deps.membership.member(peer)) === true
+  }
+
   has(partition: number): boolean {
     const { rings, membership } = this.#deps
     const base = this.#base

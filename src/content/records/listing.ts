@@ -87,8 +87,9 @@ export async function listRecords(
 
   const storing = pages.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
   const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
+  const empty = storing.filter(({ isNew }) => isNew).map(({ peer }) => peer)
   const unknown = `the list of ${subjects.get(prefix.split('/')[0]!) ?? 'records'} may be incomplete`
-  const doubt = deps.silence.doubt({ silent: unreached, established }, { unknown })
+  const doubt = deps.silence.doubt({ silent: unreached, established, empty }, { unknown })
   return doubt ? new Inconclusive(listed, doubt) : listed
 }
 
@@ -137,7 +138,7 @@ export async function historyOf(
 
   const established = owners.filter((peer) => !silent.includes(peer))
   const about = { unknown: 'the history may be incomplete', partition: partitionOf(key) }
-  const doubt = deps.silence.doubt({ silent, established }, about)
+  const doubt = deps.silence.doubt({ silent, established, empty: [] }, about)
   return doubt ? new Inconclusive(shown, doubt) : shown
 }
 

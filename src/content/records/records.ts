@@ -108,7 +108,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   const labels = new MachineLabels()
-  const silence = new SilenceJudge({ membership, rings, labels, log })
+  const silence = new SilenceJudge({ membership, rings, coverage, labels, log })
   return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels, silence }
 }
 
@@ -333,7 +333,7 @@ export class Records implements AsyncDisposable {
 
   /** True if this member stores every record, as in a cluster of at most `copies` members. */
   ownsAll(): boolean {
-    return this.#components.rings.ownsAll(this.#components.membership.self)
+    return this.#components.silence.isFullReplica
   }
 
   isOwner(key: string): boolean {

@@ -44,8 +44,8 @@ export class Rings {
 
   /** Cached owners in the current ring, by partition. */
   #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
-  /** The cached owners of all partitions, and the epoch and `copies` for which they were found. */
-  #ownersOfAll: { ring: string; peers: readonly PeerId[] } = { ring: '', peers: [] }
+  /** The cached result of `ownsAll`, and the epoch and `copies` for which it holds. */
+  #ownsAll = { ring: '', isTrue: false }
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
     this.#deps = deps
@@ -120,23 +120,17 @@ export class Rings {
     return this.owners(partition).includes(peer)
   }
 
-  /** True for an owner of every partition, as each member is in a cluster of at most `copies`. */
-  ownsAll(peer: PeerId): boolean {
+  /** True if this peer owns every partition, as in a cluster of at most `copies` members. */
+  ownsAll(): boolean {
+    if (this.#present.members.length <= this.#copies) return this.isOwner(0)
+
     const ring = `${this.epoch} ${this.#copies}`
-    if (this.#ownersOfAll.ring !== ring) this.#ownersOfAll = { ring, peers: this.#findOwnersOfAll() }
-    return this.#ownersOfAll.peers.includes(peer)
-  }
-
-  #findOwnersOfAll(): readonly PeerId[] {
-    let common = this.owners(0)
-    if (this.#present.members.length <= this.#copies) return common
-
-    const ownersOf = recordOwnersIn(this.#present, this.#copies)
-    for (let partition = 1; partition < partitionCount && common.length > 0; partition++) {
-      const owners = ownersOf(partition)
-      common = common.filter((peer) => owners.includes(peer))
+    if (this.#ownsAll.ring !== ring) {
+      const ownersOf = recordOwnersIn(this.#present, this.#copies)
+      const isOwned = (partition: number): boolean => ownersOf(partition).includes(this.#deps.membership.self)
+      this.#ownsAll = { ring, isTrue: Array(partitionCount).keys().every(isOwned) }
     }
-    return common
+    return this.#ownsAll.isTrue
   }
 
   /** True if `copies`, another member's setting, is higher than the local one and would make this peer an owner. */

@@ -58,7 +58,11 @@ export function attendanceOf(membership: Membership, key: string, answers: Reado
     const answer = answers.get(peer)
     return answer?.type === 'record' && !answer.isNew
   }
-  return { silent: storing.filter((peer) => !answers.has(peer)), established: storing.filter(isEstablished) }
+  return {
+    silent: storing.filter((peer) => !answers.has(peer)),
+    established: storing.filter(isEstablished),
+    empty: storing.filter((peer) => answers.has(peer) && !isEstablished(peer)),
+  }
 }
 
 function candidatesOf(membership: Membership, key: string): PeerId[] {

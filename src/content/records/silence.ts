@@ -5,6 +5,7 @@ import type { Log } from '../../base/log.ts'
 import { partitionCount } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
+import type { PartitionCoverage } from './coverage.ts'
 import { ExistenceUnknown, RecordsError } from './errors.ts'
 import { majorityOf } from './quorum.ts'
 import type { Rings } from './rings.ts'
@@ -15,6 +16,8 @@ export interface Attendance {
   silent: readonly PeerId[]
   /** The members that answered, except those that are still receiving their first records. */
   established: readonly PeerId[]
+  /** The other members that answered. Each has just joined, or has lost its disk. */
+  empty: readonly PeerId[]
 }
 
 interface Circumstances {
@@ -22,26 +25,35 @@ interface Circumstances {
   silent: ReadonlySet<PeerId>
   /** The silent members that are often off and have no vote. Writes do not rely on them. */
   asleep: ReadonlySet<PeerId>
-  /** True if a member that owns every record has answered. */
-  hasFullReplica: boolean
+  empty: ReadonlySet<PeerId>
+  /** True if a copy of some records may have been lost, and not replaced yet. */
+  mayLackCopy: boolean
 }
 
 /**
  * True if a record of these owners may be on silent members only. A write goes to `copies` members, with stand-ins for
  * absent owners, so fewer silent members cannot hide it. Neither can a minority of its owners. Pure.
  */
-export function mayHide(owners: readonly PeerId[], { copies, silent, asleep, hasFullReplica }: Circumstances): boolean {
-  const answered = owners.filter((peer) => !silent.has(peer)).length
-  if (answered === 0) return owners.length > 0
-  if (hasFullReplica || silent.size - asleep.size < copies) return false
+export function mayHide(
+  owners: readonly PeerId[],
+  { copies, silent, asleep, empty, mayLackCopy }: Circumstances,
+): boolean {
+  const answering = owners.filter((peer) => !silent.has(peer))
+  if (answering.length === 0) return owners.length > 0
 
-  const expected = owners.filter((peer) => !asleep.has(peer)).length
-  return answered < majorityOf(expected)
+  // A new member looks like one that has lost its disk. Replacing a single dead machine must not stop all listings.
+  const certainCopies = mayLackCopy && copies > 2 ? copies - 1 : copies
+  if (silent.size - asleep.size < certainCopies) return false
+
+  const expected = owners.filter((peer) => !asleep.has(peer))
+  const witnesses = answering.filter((peer) => !empty.has(peer))
+  return witnesses.length < majorityOf(expected.length)
 }
 
 interface SilenceDeps {
   membership: Membership
   rings: Rings
+  coverage: PartitionCoverage
   labels: MachineLabels
   log: Log
 }
@@ -55,15 +67,22 @@ export class SilenceJudge {
     this.#deps = deps
   }
 
+  /** True if this member owns every record. In a cluster of more than `copies`, it must have received them too. */
+  get isFullReplica(): boolean {
+    const { rings, coverage } = this.#deps
+    const storing = rings.view.members.filter(({ capacity }) => capacity > 0)
+    return (storing.length <= rings.copies || coverage.isCurrent) && rings.ownsAll()
+  }
+
   /**
    * The error for a read of one partition, or of all, if it is inconclusive. `unknown` says what cannot be known. A
    * member that owns every record relies on its replica, so that a small cluster works offline.
    */
   doubt(attendance: Attendance, { unknown, partition }: { unknown: string; partition?: number }): Error | undefined {
-    const { membership, rings, labels, log } = this.#deps
+    const { membership, labels, log } = this.#deps
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
-    if (rings.ownsAll(membership.self) && !silent.includes(membership.self)) return undefined
+    if (this.isFullReplica && !silent.includes(membership.self)) return undefined
     if (established.length > 0 && !this.#isHiding(attendance, partition)) return undefined
 
     const cause = `${labels.list(silent)} did not answer`
@@ -74,20 +93,27 @@ export class SilenceJudge {
     })
   }
 
-  #isHiding({ silent, established }: Attendance, partition: number | undefined): boolean {
-    const { membership, rings } = this.#deps
+  #isHiding({ silent, empty }: Attendance, partition: number | undefined): boolean {
+    const { membership, rings, coverage } = this.#deps
     const { copies } = rings
     const asleep = silent.filter((peer) => isAsleep(membership, peer))
-    const hasFullReplica = established.some((peer) => rings.ownsAll(peer))
-    const circumstances = { copies, silent: new Set(silent), asleep: new Set(asleep), hasFullReplica }
+    const mayLackCopy = empty.length > 0 || coverage.hasLostMember
+    const circumstances = {
+      copies,
+      silent: new Set(silent),
+      asleep: new Set(asleep),
+      empty: new Set(empty),
+      mayLackCopy,
+    }
     const hides = (at: number): boolean => rings.groups(at).some((owners) => mayHide(owners, circumstances))
     if (partition !== undefined) return hides(partition)
 
     // The usual case needs no look at each partition: all of them have more owners than there are silent members.
-    if (rings.earlier.length === 0 && silent.length < Math.min(copies, rings.owners(0).length)) return false
+    const isSteady = rings.earlier.length === 0 && !mayLackCopy
+    if (isSteady && silent.length < Math.min(copies, rings.owners(0).length)) return false
 
     const epochs = [rings.view, ...rings.earlier].map(({ epoch }) => epoch)
-    const situation = JSON.stringify([epochs, copies, silent, asleep, hasFullReplica])
+    const situation = JSON.stringify([epochs, copies, silent, asleep, empty.toSorted(), mayLackCopy])
     if (situation !== this.#last.situation)
       this.#last = { situation, isHiding: Array(partitionCount).keys().some(hides) }
     return this.#last.isHiding

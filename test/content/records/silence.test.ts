@@ -6,7 +6,7 @@ import { mayHide } from '../../../src/content/records/silence.ts'
 
 const members = [...'abcdefg']
 const subsetsOf = ([first, ...rest]) => (first ? subsetsOf(rest).flatMap((set) => [set, [first, ...set]]) : [[]])
-const plain = { copies: 3, asleep: new Set(), hasFullReplica: false }
+const plain = { copies: 3, asleep: new Set(), empty: new Set(), mayLackCopy: false }
 
 test('a read is inconclusive exactly if a write with all its copies, most of them on owners, can be hidden', () => {
   const property = fc.property(fc.constantFrom(1, 3, 5), fc.subarray(members), (copies, silent) => {
@@ -17,6 +17,13 @@ test('a read is inconclusive exactly if a write with all its copies, most of the
     assert.equal(mayHide(owners, { ...plain, copies, silent: new Set(silent) }), subsetsOf(silent).some(isWrite))
   })
   fc.assert(property, { numRuns: 500 })
+})
+
+test('an owner that has lost its disk does not speak for two silent ones', () => {
+  const wiped = { ...plain, empty: new Set('a'), mayLackCopy: true }
+
+  assert.equal(mayHide([...'abc'], { ...wiped, silent: new Set('bc') }), true)
+  assert.equal(mayHide([...'abc'], { ...wiped, silent: new Set('b') }), false)
 })
 
 test('sleepers hide nothing from an owner that is always on', () => {

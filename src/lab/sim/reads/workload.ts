@@ -3,7 +3,9 @@
 
 import { sleep } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import type { PeerId } from '../../../core/peer.ts'
 import { describeError } from '../../../peer/home/errors.ts'
+import type { Components } from '../../../peer/node/assemble.ts'
 import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
 import type { Judged } from '../judged.ts'
 import { type Peer, programOf, streamOf } from '../peer/program.ts'
@@ -28,6 +30,8 @@ const writeShare = 0.2
 export class ReadsWorkload implements Workload {
   readonly #stage: Stage
   readonly #names: string[] = []
+  /** For each name that was written during the faults, the members that acknowledged it. */
+  readonly #recent = new Map<string, readonly PeerId[]>()
   readonly #pins: string[] = []
   readonly #folders: string[] = []
   #writes = 0
@@ -77,21 +81,37 @@ export class ReadsWorkload implements Workload {
     const name = `n${++this.#writes}`
     await this.#stage.users.run(peer, `sets the name ${name}`, async ({ components, peer: { settings } }) => {
       const { acks, from } = await components.records.put(`name/${name}`, Buffer.from(name), { w: 'all' })
-      if (acks >= settings.copies && from.owners.length > acks / 2) this.#names.push(name)
+      if (acks < settings.copies || from.owners.length <= acks / 2) return
+
+      this.#names.push(name)
+      if (this.#stage.users.isWorking) this.#recent.set(name, [...from.owners, ...from.standIns])
     })
   }
 
   #read(peer: Peer, { what, expected, ask }: Question, judged: Judged): Promise<boolean> {
     return this.#stage.users.call(peer, what, async (local, options) => {
+      const { components } = programOf(peer)
+      const owed = expected.filter((one) => !this.#mayMiss(components, one))
       const answer = await ask(local, options).catch((error: unknown) => {
         const claimsAbsence = describeError(error).http === 404
         judged.check('unknown is never absent', !claimsAbsence, `${peer.name} ${what}, and gets ${codeOf(error)}`)
         throw error
       })
 
-      const missing = expected.filter((one) => !answer.includes(one))
+      const missing = owed.filter((one) => !answer.includes(one) && !this.#mayMiss(components, one))
       judged.check('a part is never the whole', missing.length === 0, `${peer.name} ${what}, and misses ${missing}`)
     })
+  }
+
+  /**
+   * The two limits of the promise, both for writes made during the faults: a member that owns every record answers
+   * from its replica, and nobody notices the silence of a member whose join it has not heard of.
+   */
+  #mayMiss({ records, members }: Components, name: string): boolean {
+    const holders = this.#recent.get(name)
+    if (!holders || !this.#stage.users.isWorking) return false
+
+    return records.ownsAll() || holders.some((peer) => (members.member(peer)?.state ?? 'left') === 'left')
   }
 
   #questions(): Question[] {
