@@ -22,6 +22,7 @@ import {
 } from '../../../src/peer/operations/pins.ts'
 import { VirtualClock } from '../../twins/clock.ts'
 import { MemoryBlocks } from '../../twins/memory-blocks.ts'
+import { MemoryTable } from '../../twins/table.ts'
 import { FakePins, place, pinStatus as statusOf } from '../node/fake-pins.ts'
 
 const clock = new VirtualClock()
@@ -62,7 +63,10 @@ function pinning({ standing = 'member', others = 3 }: { standing?: string; other
   } as unknown as Components['members']
   const blocks = new MemoryBlocks()
   void blocks.put(block)
-  const store = Object.assign(blocks, { sizeOf: () => undefined }) as unknown as PinningDeps['store']
+  const store = Object.assign(blocks, {
+    sizeOf: () => undefined,
+    table: () => new MemoryTable(),
+  }) as unknown as PinningDeps['store']
   return { store, clock, copies: 3, components: { members, pins: fakePins, roots } }
 }
 
