@@ -1,10 +1,12 @@
 // Which partitions this store has received in full. An owner that is still waiting for a partition cannot say that a
 // key in it does not exist. The store has caught up with a ring once every other member that may hold records has
 // finished its hand-off (hand-off.ts) and has compared its records with this store's.
+
 import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { partitionCount } from '../../core/limits.ts'
 import type { View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership, Table } from '../../core/ports.ts'
@@ -18,7 +20,7 @@ import { type Rings, ring } from './rings.ts'
 import { coverageRow } from './rows.ts'
 import { copies, voterId } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
-import { recordOwners } from './strict/voting.ts'
+import { electorateOf, recordOwners, recordOwnersIn } from './strict/voting.ts'
 import { expect } from './sync.ts'
 
 const rows = message(row('coverage', { id: voterId, members: ring, copies }), { refuse: invalid })
@@ -34,6 +36,8 @@ export class PartitionCoverage {
   readonly #deps: CoverageDeps
   /** The last ring that this store caught up with. */
   #base: { view: View; copies: number } | undefined
+  /** The last result of `hasAll`, which may look at every partition, and the rings for which it holds. */
+  #hasAll = { rings: '', isTrue: false }
 
   constructor(deps: CoverageDeps) {
     this.#deps = deps
@@ -55,6 +59,29 @@ export class PartitionCoverage {
   /** True if a member was forgotten since this store last caught up, so that its copies may not be replaced yet. */
   get hasLostMember(): boolean {
     return this.#base?.view.members.some(({ peer }) => !this.#deps.membership.member(peer)) === true
+  }
+
+  /**
+   * True if this store owns every partition, and already did when it last caught up. One that has never caught up
+   * counts only among at most `copies` voters, where a single absent member would otherwise keep it waiting.
+   */
+  get hasAll(): boolean {
+    const { epoch, view, copies } = this.#deps.rings
+    const base = this.#base
+    const rings = [epoch, copies, base?.view.epoch, base?.copies].join()
+
+    if (this.#hasAll.rings !== rings) {
+      const voters = electorateOf(view).members.filter(({ capacity }) => capacity > 0)
+      const hadAll = base ? this.#ownsAllIn(base.view, base.copies) : voters.length <= copies
+      this.#hasAll = { rings, isTrue: hadAll && this.#ownsAllIn(view, copies) }
+    }
+    return this.#hasAll.isTrue
+  }
+
+  #ownsAllIn(view: View, copies: number): boolean {
+    const ownersOf = recordOwnersIn(view, copies)
+    const isOwned = (partition: number): boolean => ownersOf(partition).includes(this.#deps.membership.self)
+    return view.members.length <= copies ? isOwned(0) : Array(partitionCount).keys().every(isOwned)
   }
 
   has(partition: number): boolean {

@@ -333,7 +333,7 @@ export class Records implements AsyncDisposable {
 
   /** True if this member stores every record, as in a cluster of at most `copies` members. */
   ownsAll(): boolean {
-    return this.#components.silence.isFullReplica
+    return this.#components.coverage.hasAll
   }
 
   isOwner(key: string): boolean {

@@ -44,8 +44,6 @@ export class Rings {
 
   /** Cached owners in the current ring, by partition. */
   #owners: { epoch: string; lists: Map<number, readonly PeerId[]> } = { epoch: '', lists: new Map() }
-  /** The cached result of `ownsAll`, and the epoch and `copies` for which it holds. */
-  #ownsAll = { ring: '', isTrue: false }
 
   private constructor(deps: RingsDeps, copies: number, earlier: View[]) {
     this.#deps = deps
@@ -118,19 +116,6 @@ export class Rings {
 
   isOwner(partition: number, peer: PeerId = this.#deps.membership.self): boolean {
     return this.owners(partition).includes(peer)
-  }
-
-  /** True if this peer owns every partition, as in a cluster of at most `copies` members. */
-  ownsAll(): boolean {
-    if (this.#present.members.length <= this.#copies) return this.isOwner(0)
-
-    const ring = `${this.epoch} ${this.#copies}`
-    if (this.#ownsAll.ring !== ring) {
-      const ownersOf = recordOwnersIn(this.#present, this.#copies)
-      const isOwned = (partition: number): boolean => ownersOf(partition).includes(this.#deps.membership.self)
-      this.#ownsAll = { ring, isTrue: Array(partitionCount).keys().every(isOwned) }
-    }
-    return this.#ownsAll.isTrue
   }
 
   /** True if `copies`, another member's setting, is higher than the local one and would make this peer an owner. */

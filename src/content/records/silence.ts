@@ -67,22 +67,15 @@ export class SilenceJudge {
     this.#deps = deps
   }
 
-  /** True if this member owns every record. In a cluster of more than `copies`, it must have received them too. */
-  get isFullReplica(): boolean {
-    const { rings, coverage } = this.#deps
-    const storing = rings.view.members.filter(({ capacity }) => capacity > 0)
-    return (storing.length <= rings.copies || coverage.isCurrent) && rings.ownsAll()
-  }
-
   /**
    * The error for a read of one partition, or of all, if it is inconclusive. `unknown` says what cannot be known. A
    * member that owns every record relies on its replica, so that a small cluster works offline.
    */
   doubt(attendance: Attendance, { unknown, partition }: { unknown: string; partition?: number }): Error | undefined {
-    const { membership, labels, log } = this.#deps
+    const { membership, coverage, labels, log } = this.#deps
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
-    if (this.isFullReplica && !silent.includes(membership.self)) return undefined
+    if (coverage.hasAll && !silent.includes(membership.self)) return undefined
     if (established.length > 0 && !this.#isHiding(attendance, partition)) return undefined
 
     const cause = `${labels.list(silent)} did not answer`

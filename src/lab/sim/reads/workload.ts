@@ -60,9 +60,11 @@ export class ReadsWorkload implements Workload {
 
   step(awake: readonly Peer[]): void {
     const { random, judged } = this.#stage
-    if (awake.length === 0) return
+    // A machine that has met nobody yet is a cluster of one, and its status says so.
+    const members = awake.filter((one) => !programOf(one).components.records.status().hasMetNobody)
+    if (members.length === 0) return
 
-    const peer = pick(random, awake)
+    const peer = pick(random, members)
     if (random.unit() < writeShare) void this.#write(peer)
     else for (const question of this.#questions()) void this.#read(peer, question, judged)
   }
