@@ -2,7 +2,6 @@
 // disk and clock. Membership and records are minimal: the test sets which members are online, and all share one set of
 // records, in which concurrent writes become siblings.
 
-import { Inconclusive } from '../../../src/core/inconclusive.ts'
 import type { PinInfo } from '../../../src/api/pins.ts'
 import { textOf } from '../../../src/base/bytes.ts'
 import type { Clock } from '../../../src/base/clock.ts'
@@ -21,6 +20,7 @@ import { openMemoryStore } from '../../../src/content/store/memory.ts'
 import { MemoryDisk } from '../../../src/content/store/memory-disk.ts'
 import type { Store } from '../../../src/content/store/open.ts'
 import { type Block, CoreError } from '../../../src/core/block.ts'
+import { Inconclusive } from '../../../src/core/inconclusive.ts'
 import { partitionOf } from '../../../src/core/keyspace.ts'
 import type { Liveness, Member, View } from '../../../src/core/member.ts'
 import type { PeerId } from '../../../src/core/peer.ts'
