@@ -6,7 +6,8 @@ import { Program } from '../twins/program.ts'
 
 test('a member that is cut off names what it adds, and lists and links its folders', async () => {
   await using program = await Program.open()
-  const [own, ...others] = await program.cluster(['own', 'b', 'c', 'd'])
+  const others = await program.cluster(['a', 'b', 'c', 'own'], '--gateway', '127.0.0.1:0')
+  const own = others.pop()
   const directory = program.path('docs')
   await mkdir(directory)
   await writeFile(`${directory}/a`, 'text')
