@@ -105,6 +105,9 @@ async function applicationData() {
 
 async function namesAndLinks() {
   const anna = await machineOf('anna')
+  await ok(anna, 'config', 'gateway', '127.0.0.1:0')
+  await anna.restart('SIGTERM')
+
   const longName = `${'文'.repeat(90)}.txt`
   const folders = ['docs', 'diary']
 
