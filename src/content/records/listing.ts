@@ -5,38 +5,32 @@
 import type { Abortable } from '../../base/abort.ts'
 import { compareByCodePoint } from '../../base/code-points.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import type { Log } from '../../base/log.ts'
 import { type Concluded, Inconclusive } from '../../core/inconclusive.ts'
 import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Membership } from '../../core/ports.ts'
 import { decodeSet, decodeWrite } from './encoding.ts'
-import { invalid } from './errors.ts'
+import { invalid, RecordsError } from './errors.ts'
 import { shownPast } from './history.ts'
 import { recordLimits } from './limits.ts'
 import type { Carried, Request } from './messages.ts'
-import type { RecordsClient } from './peers.ts'
 import type { Replica } from './replica.ts'
 import { foundOf } from './results.ts'
 import type { Rules } from './rules.ts'
 import type { SilenceJudge } from './silence.ts'
+import { type SurveyAnswer, type SurveyDeps, surveyHolders } from './survey.ts'
 import { expect } from './sync.ts'
 import type { Listed, ListOptions, PastWrite, RecordCopy } from './types.ts'
 import type { Verifier } from './verifier.ts'
 import type { SiblingSet, Write } from './version.ts'
 
-export interface ListingDeps {
-  membership: Membership
+export interface ListingDeps extends SurveyDeps {
   replica: Replica
-  peers: RecordsClient
   verifier: Verifier
   rules: Rules
   silence: SilenceJudge
-  log: Log
 }
 
-interface Page {
-  peer: PeerId
+interface Page extends SurveyAnswer {
   records: readonly (readonly [key: string, set: SiblingSet])[]
   more: boolean
   isNew: boolean
@@ -62,9 +56,14 @@ export async function listRecords(
   const { after = '', limit = recordLimits.listed, signal } = options
   const most = Math.min(Math.max(1, limit), recordLimits.listed)
   const request: Request = { type: 'list', prefix, after, limit: most }
-  const { pages, unreached } = await askAll(deps, async (peer) => {
+  const {
+    answers: pages,
+    unreached,
+    isSteady,
+  } = await surveyHolders(deps, async (peer) => {
     const page = expect(await deps.peers.ask(peer, request, { signal }), 'records')
-    return { ...checkedPage(deps, page, { prefix, after }), peer, isNew: page.isNew === true }
+    const { epoch, isNew = false, isReceiving = false } = page
+    return { ...checkedPage(deps, page, { prefix, after }), peer, epoch, isNew, isReceiving }
   })
   signal?.throwIfAborted()
 
@@ -83,12 +82,18 @@ export async function listRecords(
     ...foundOf(key, sets.get(key)!),
     ...(isHidden?.(key, sets.get(key)!) && { stale: true }),
   }))
-  const listed = { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(pages, sets) }) }
+  const latest = [...new Map(pages.map((page) => [page.peer, page])).values()]
+  const listed = { entries, next, unreached, ...(options.withCopies && { copies: copiesIn(latest, sets) }) }
 
-  const storing = pages.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
+  const storing = latest.filter(({ peer }) => deps.membership.member(peer)?.capacity !== 0)
   const established = storing.filter(({ isNew }) => !isNew).map(({ peer }) => peer)
   const empty = storing.filter(({ isNew }) => isNew).map(({ peer }) => peer)
   const unknown = `the list of ${subjects.get(prefix.split('/')[0]!) ?? 'records'} may be incomplete`
+  if (!isSteady) {
+    const sentence = `${unknown}: members are joining or leaving the cluster; try again`
+    return new Inconclusive(listed, new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true }))
+  }
+
   const doubt = deps.silence.doubt({ silent: unreached, established, empty }, { unknown })
   return doubt ? new Inconclusive(listed, doubt) : listed
 }
@@ -160,26 +165,4 @@ function checkedSet({ verifier, replica }: ListingDeps, key: string, bytes: Uint
   const known = replica.bytesOf(key)
   if (!known || !Buffer.from(known).equals(bytes)) for (const { write } of set.siblings) verifier.check(write)
   return set
-}
-
-async function askAll(
-  { membership, log }: ListingDeps,
-  ask: (peer: PeerId) => Promise<Page>,
-): Promise<{ pages: Page[]; unreached: PeerId[] }> {
-  const pages: Page[] = []
-  const unreached: PeerId[] = []
-  const holders = membership.members().filter(({ state, capacity }) => state !== 'left' && capacity > 0)
-  const asked = new Set([membership.self, ...holders.map(({ peer }) => peer)])
-  await Promise.all(
-    [...asked].map(async (peer) => {
-      try {
-        if (membership.member(peer)?.liveness === 'dead') throw new Error('the peer is offline')
-        pages.push(await ask(peer))
-      } catch (error) {
-        unreached.push(peer)
-        log.debug(`${peer} did not list its records: ${sentenceOf(error)}`)
-      }
-    }),
-  )
-  return { pages, unreached: unreached.sort() }
 }

@@ -132,7 +132,8 @@ const answer = maps('answer', 'type', {
   kept: { news: list('answer', nullable(set), recordLimits.perMessage), isOwner: flag },
   promised: { set: nullable(set), accepted },
   outbid: { ballot },
-  records: { records, more: flag, isNew: maybe(flag) },
+  /** `isReceiving`: the sender has not caught up with its ring, which has this `epoch`. */
+  records: { records, more: flag, isNew: maybe(flag), isReceiving: maybe(flag), epoch: maybe(epoch) },
   past: { writes: list('history', bytes('write', recordLimits.pastBytesMax), recordLimits.pastMax) },
   hashes: {
     hashes: list('list of hashes', bytes('hash', hashBytes), recordLimits.rangesMax),

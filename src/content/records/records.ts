@@ -321,7 +321,7 @@ export class Records implements AsyncDisposable {
     const read = await listRecords(this.#components, prefix, options, watchers.isHidden)
     return mapRead(read, (page) => ({
       ...page,
-      isComplete: page.unreached.length === 0 && rings.earlier.length === 0,
+      isComplete: page.unreached.length === 0 && rings.earlier.length === 0 && !(read instanceof Inconclusive),
       isWorthRepeating: page.unreached.some((peer) => membership.member(peer)?.liveness === 'alive'),
     }))
   }

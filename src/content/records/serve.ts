@@ -273,11 +273,12 @@ async function listHere(deps: ServeDeps, { prefix, after, limit }: Request & { t
 
 /** As many records as one message carries; at least one, whatever its size. */
 function carry(
-  { coverage: { isNew } }: ServeDeps,
+  { coverage, rings }: ServeDeps,
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,
   most: number = recordLimits.perMessage,
 ): Answer {
+  const state = { isNew: coverage.isNew, isReceiving: !coverage.isCurrent, epoch: rings.epoch }
   const records: Carried[] = []
   let sizeBytes = 0
   for (const key of keys) {
@@ -288,10 +289,10 @@ function carry(
       records.length > 0 &&
       (records.length >= Math.min(most, recordLimits.perMessage) || sizeBytes > recordLimits.bytesPerMessage)
     )
-      return { type: 'records', records, more: true, isNew }
+      return { type: 'records', records, more: true, ...state }
     records.push([key, bytes])
   }
-  return { type: 'records', records, more: false, isNew }
+  return { type: 'records', records, more: false, ...state }
 }
 
 function keysHere(replica: Replica, { partition, after }: Request & { type: 'keys' }): Answer {

@@ -1,0 +1,90 @@
+// Asks every member that stores records for a page of them, so that no record is missed while members join and leave.
+// A hand-off can move a record between two answers: the new owner answers before it has the record, and the former one
+// after deleting it. So members that are still receiving records are asked again once the others have answered.
+
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import type { PartitionCoverage } from './coverage.ts'
+import { recordLimits, recordTimes } from './limits.ts'
+import type { RecordsClient } from './peers.ts'
+
+export interface SurveyDeps {
+  membership: Membership
+  coverage: PartitionCoverage
+  peers: RecordsClient
+  log: Log
+}
+
+export interface SurveyAnswer {
+  peer: PeerId
+  /** The epoch of the member's ring. Releases before 0.6.0 report neither this nor `isReceiving`. */
+  epoch: string | undefined
+  isReceiving: boolean
+}
+
+export interface Survey<T> {
+  /** In the order of arrival. A member may have answered more than once. */
+  answers: T[]
+  unreached: PeerId[]
+  /** False if the ring changed during every attempt. */
+  isSteady: boolean
+}
+
+export async function surveyHolders<T extends SurveyAnswer>(
+  deps: SurveyDeps,
+  ask: (peer: PeerId) => Promise<T>,
+): Promise<Survey<T>> {
+  const { membership, coverage, log } = deps
+  const answers: T[] = []
+  const unreached = new Set<PeerId>()
+
+  const askOne = async (peer: PeerId): Promise<void> => {
+    if (unreached.has(peer)) return
+    try {
+      if (membership.member(peer)?.liveness === 'dead') throw new Error('the peer is offline')
+      answers.push(await ask(peer))
+    } catch (error) {
+      unreached.add(peer)
+      log.debug(`${peer} did not list its records: ${sentenceOf(error)}`)
+    }
+  }
+
+  let isSteady = false
+  for (let attempt = 0; attempt < recordLimits.plansMax && !isSteady; attempt++) {
+    const { epoch } = membership.view()
+    const hadAll = coverage.hasAll && !coverage.isNew
+    answers.length = 0
+    await Promise.all(listedMembers(membership).map(askOne))
+
+    const receivers = hadAll ? [] : answers.filter(({ isReceiving }) => isReceiving)
+    await Promise.all(receivers.map(({ peer }) => askOne(peer)))
+
+    await learnOtherRings(deps, answers)
+    isSteady = membership.view().epoch === epoch || (hadAll && coverage.hasAll)
+  }
+  return { answers, unreached: [...unreached].sort(), isSteady }
+}
+
+function listedMembers(membership: Membership): PeerId[] {
+  const holders = membership.members().filter(({ state, capacity }) => state !== 'left' && capacity > 0)
+  return [...new Set([membership.self, ...holders.map(({ peer }) => peer)])]
+}
+
+/** Exchanges claims with one member for each other ring, which may include members that this peer does not know. */
+async function learnOtherRings(
+  { membership, peers, log }: SurveyDeps,
+  answers: readonly SurveyAnswer[],
+): Promise<void> {
+  const witnesses = new Map(answers.map(({ epoch, peer }) => [epoch, peer]))
+  witnesses.delete(undefined)
+
+  for (const [epoch, peer] of witnesses) {
+    if (epoch === membership.view().epoch) continue
+    // Any request that depends on the ring causes the exchange.
+    await peers
+      .ask(peer, { type: 'settled' }, { timeoutMs: recordTimes.issueMs })
+      .catch((error) => log.debug(`${peer} listed its records under another ring: ${sentenceOf(error)}`))
+  }
+}
