@@ -10,6 +10,8 @@ export interface LocalTree {
   /** Lists a directory. Empty if it is missing, and undefined if it is unreadable. */
   list(directory: string): Promise<LocalEntry[] | undefined>
   isShared(path: string): Promise<boolean>
+  /** The directories in which, by evidence other than the records, a path may have escaped these rules by a move. */
+  suspects(rules: MovedRules): Promise<string[]>
   /** Throws if the listings may have been of a disk that was unmounted. */
   confirm?(): Promise<void>
 }
@@ -49,6 +51,8 @@ export class IgnoreKeeper {
   /** Call it before new rules (see `rulesText`) take effect, and then call `search` and `save`. */
   async setRules(rules: string, tree: LocalTree): Promise<void> {
     const before = this.#rules ?? this.#lastRules(rules)
+    if (this.#rules === undefined && before) await this.#suspectLoss(before, tree)
+
     this.#rules = before ?? ''
     if (before === undefined) this.#records.unsearched = new Set([''])
 
@@ -132,6 +136,17 @@ export class IgnoreKeeper {
 
     await this.#records.save(this.#rulesRecord())
     this.#isSaved = true
+  }
+
+  /** Without checksums, a lost list of moved paths looks like one that was never needed. */
+  async #suspectLoss(rules: string, tree: LocalTree): Promise<void> {
+    if (this.#records.state !== 'unchecked' || this.#records.get('moved-ignores')) return
+
+    const anyUpdate = new MovedRules(undefined, rules)
+    if (anyUpdate.isEmpty) return
+
+    const suspects = new Set(await tree.suspects(anyUpdate))
+    this.#records.unsearched = this.#records.unsearched.union(suspects)
   }
 
   async #doubtsOf(

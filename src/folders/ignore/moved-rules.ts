@@ -50,6 +50,11 @@ export class MovedRules {
     return this.#replacements.length === 0
   }
 
+  /** The directories that the added rules name. */
+  get directories(): string[] {
+    return this.#replacements.flatMap(({ directories }) => directories)
+  }
+
   /** New origins for the paths that are `listed` already. */
   originsFor(listed: readonly MovedPath[]): MovedPath[] {
     return listed.flatMap((one) =>

@@ -15,6 +15,8 @@ export interface RecordStorage {
   read(name: RecordName): Uint8Array | undefined
   /** Durable when it resolves. Writes the records together, or else in order. */
   write(records: [RecordName, Uint8Array][]): Promise<void>
+  /** Kept apart from the records, to reveal the loss of all of them. It is set once they protect a path. */
+  marker?: { readonly isSet: boolean; set(): Promise<void> }
 }
 
 const any = Number.POSITIVE_INFINITY
@@ -44,7 +46,7 @@ export class IgnoreRecords {
     const saved = storage.read('ignore-check')
     const [found] = saved ? decoded(checks, saved) : []
 
-    if (!saved) this.state = 'unchecked'
+    if (!saved) this.state = storage.marker?.isSet ? 'damaged' : 'unchecked'
     else this.state = found && found.sums === sumsOf(this.#contents, found) ? 'intact' : 'damaged'
 
     const trusted = this.state === 'intact' ? found : undefined
@@ -65,6 +67,10 @@ export class IgnoreRecords {
 
       await this.#storage.write([...changed, ['ignore-check', saved]])
       this.#contents = contents
+
+      const { marker } = this.#storage
+      const protects = contents.get('moved-ignores') !== undefined || notes.unsearched.length + notes.edits.length > 0
+      if (protects && marker && !marker.isSet) await marker.set()
     })
   }
 }

@@ -9,6 +9,7 @@ import { limits } from '../../core/limits.ts'
 import { IgnoreKeeper, type LocalTree } from '../../folders/ignore/keeper.ts'
 import { ignoring, isNeverShared, rulesText } from '../../folders/ignore/left-out.ts'
 import type { MovedPaths } from '../../folders/ignore/moved-paths.ts'
+import type { MovedRules } from '../../folders/ignore/moved-rules.ts'
 import { parseRules, ruleFileNames } from '../../folders/ignore/patterns.ts'
 import type { RecordStorage } from '../../folders/ignore/records.ts'
 import { readSyncthingRules, syncthingRulesName } from '../../folders/ignore/syncthing.ts'
@@ -127,7 +128,20 @@ export class Rules {
       }))
     }
 
-    return { list, isShared: this.#isShared }
+    return { list, isShared: this.#isShared, suspects: async (rules) => (this.#hasEscaped(rules) ? [''] : []) }
+  }
+
+  /** True if a file has stayed on this machine that the rules match only in another directory. */
+  #hasEscaped(rules: MovedRules, directory = ''): boolean {
+    const { local } = this.#deps
+
+    return local.namesIn(directory).some((name) => {
+      const path = childOf(directory, name)
+      const isFolder = local.entryAt(path)?.type === 'folder'
+      if (this.#systemFiles.has(path, isFolder) || isFragment(path)) return false
+
+      return isFolder ? !rules.skips(path) && this.#hasEscaped(rules, path) : rules.targetsOf(path, false).length > 0
+    })
   }
 
   readonly #isShared = async (path: string): Promise<boolean> => {

@@ -143,6 +143,29 @@ for (const [how, damage] of Object.entries(damages))
       assert.deepEqual(secretsOf(ben), [`${directory}/key`])
     })
 
+for (const [change, directory, isUpgrade] of [
+  ['move', 'z', false],
+  ['edit', 'y', false],
+  ['move', 'z', true],
+])
+  for (const lost of [['moved-ignores'], ['moved-ignores', 'last-rules']])
+    test(`after the ${change}, the loss of ${lost} ${isUpgrade ? 'before an upgrade' : 'with the checksums'} shares nothing`, async (t) => {
+      const { anna, ben, sync } = await pair(t, texts)
+      if (change === 'move') anna.rename('y', 'z')
+      else anna.save('.potluckignore', updated)
+      await sync()
+
+      await anna.stop()
+      await anna.table.write([...lost, 'ignore-check'].map((name) => ({ delete: rowOf(name) })))
+      if (isUpgrade) await anna.table.write([{ delete: 'disk/anna/marks/ignore-records' }])
+      const ordinary = isUpgrade ? 'w/key' : 'w/new'
+      anna.save(ordinary, 'public')
+      await anna.start()
+      await sync()
+
+      assert.deepEqual([secretsOf(ben), warned(anna), ben.tree[ordinary]], [[], heldIn(directory), 'public'])
+    })
+
 test('a home that never had the records holds back nothing', async (t) => {
   const { anna, ben, sync } = await pair(t, texts)
   await anna.stop()

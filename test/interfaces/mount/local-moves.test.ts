@@ -295,6 +295,16 @@ for (const name of ['last-rules', 'moved-ignores', 'ignore-check'])
       },
     )
 
+withKeys('a mount that has lost moved-ignores with its checksum holds back its files', anchored({}), async (world) => {
+  world.rules = [anchored({ a: 'o' })]
+  await world.settle()
+
+  for (const name of ['moved-ignores', 'ignore-check']) fs.rmSync(join(world.directory, name))
+  await (await world.start()).expect(keysAfter({}))
+
+  assert.deepEqual((await world.fs.committer.flush()).local.heldBack, ['a/key'])
+})
+
 withKeys(
   'a file that is created between the update of its rule and the move stays here',
   'key\n/a/log',

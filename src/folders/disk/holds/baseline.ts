@@ -83,6 +83,7 @@ export class Baseline {
         Boolean(closed.opening?.fingerprint) && closed.opening?.fingerprint === index.opening?.fingerprint
       const isSameRoot = hasSameFingerprint || relocation?.way === 'copy' || relocation?.way === 'rename'
       await this.#walk('', { shared, closed, isSameRoot, relocation, signal })
+      if (closed.hasIgnoreRecords) await index.write([{ hasIgnoreRecords: true }])
       await table.write(baselineOver(id))
       await closed.clear()
     })

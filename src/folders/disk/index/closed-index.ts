@@ -24,6 +24,7 @@ export async function saveIndex(
   const holds = index.holds().map((hold): IndexChange => ({ hold }))
   for (const rows of [entries, holds])
     for (const some of groupsOf(rows, folderLimits.smallEditsAtOnce)) await closed.write(some)
+  if (index.hasIgnoreRecords) await closed.write([{ hasIgnoreRecords: true }])
   await closed.write([{ opening: index.opening }])
 }
 

@@ -203,6 +203,11 @@ export class FileIndex {
     return value ? rulesRows.decode(value).rules : ''
   }
 
+  /** See `RecordStorage.marker`. */
+  get hasIgnoreRecords(): boolean {
+    return this.#table.get(`${this.#prefix}marks/ignore-records`) !== undefined
+  }
+
   /** The paths that this machine keeps; the whole folder if no selection is stored. */
   get selection(): StoredSelection {
     const value = this.#table.get(`${this.#prefix}selection`)
@@ -271,7 +276,8 @@ export class FileIndex {
   /** Deletes all rows except those of set-aside files. */
   async clear(): Promise<void> {
     const singles = ['last-write', 'rehash', 'opening', 'rules', 'rule-files', 'selection', 'lean', 'times', 'moving']
-    for (const start of ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'latest-stub', ...singles])
+    const groups = ['known/', 'wanted/', 'held/', 'unstored/', 'unlocked/', 'stub/', 'marks/']
+    for (const start of [...groups, 'latest-stub', ...singles])
       for (;;) {
         const from = this.#prefix + start
         const to = start.endsWith('/') ? endOf(from) : `${from}!`
@@ -300,6 +306,7 @@ export class FileIndex {
     if ('aside' in change) return [{ put: this.#asideKey(change.aside.file), value: asideRows.encode(change.aside) }]
     if ('opening' in change) return [{ put: `${this.#prefix}opening`, value: openingRows.encode(change.opening) }]
     if ('rules' in change) return [{ put: `${this.#prefix}rules`, value: rulesRows.encode(change) }]
+    if ('hasIgnoreRecords' in change) return this.#set('marks/ignore-records', Uint8Array.of(1))
     if ('selection' in change) return this.#set('selection', selectionRows.encode(change.selection))
     if ('ruleFiles' in change) return this.#set('rule-files', ruleFilesRows.encode(change.ruleFiles))
     if ('rehash' in change) return this.#set('rehash', rehashRows.encode(change.rehash))
@@ -394,6 +401,7 @@ export type IndexChange =
   | { opening: Opening }
   | { moving: DirectoryMove | undefined }
   | { rules: string }
+  | { hasIgnoreRecords: true }
   | { ruleFiles: readonly SavedRuleFile[] }
   | { selection: StoredSelection }
   | { rehash: FileIndex['rehash'] }

@@ -7,6 +7,7 @@ import { IgnoreKeeper, type LocalTree } from '../../ignore/keeper.ts'
 import type { Ignores } from '../../ignore/left-out.ts'
 import type { MovedPath } from '../../ignore/moved-paths.ts'
 import type { RecordName, RecordStorage } from '../../ignore/records.ts'
+import type { FolderState } from '../../types.ts'
 import { pathIn } from '../fs/inspector.ts'
 import type { Root } from '../fs/root.ts'
 import type { FileStat, UserFiles } from '../fs/user-files.ts'
@@ -18,6 +19,7 @@ interface TreeDeps {
   index: FileIndex
   root: Root
   spellings: Spellings
+  state: Pick<FolderState, 'traceDirectories'>
   table: Table
 }
 
@@ -38,6 +40,12 @@ export function openKeeper({ table, index }: TreeDeps, folderId: string): Ignore
   const storage: RecordStorage = {
     read: (name) => table.get(keyOf(name)),
     write: (records) => table.write(records.map(([name, value]) => ({ put: keyOf(name), value }))),
+    marker: {
+      get isSet() {
+        return index.hasIgnoreRecords || closedIndex(table, folderId).hasIgnoreRecords
+      },
+      set: () => index.write([{ hasIgnoreRecords: true }]),
+    },
   }
 
   return new IgnoreKeeper(storage, (recorded, present) => {
@@ -81,6 +89,11 @@ export function localTree(deps: TreeDeps, folderId: string): LocalTree {
 
       identities ??= new Set(index.all().flatMap(({ tag, stat }) => (tag === undefined ? [] : [identityOf(stat)])))
       return identities.has(identityOf(now))
+    },
+    async suspects({ directories }) {
+      const moves = (await deps.state.traceDirectories?.(directories)) ?? []
+
+      return moves.map(({ to }) => to).filter((path) => index.get(path))
     },
     confirm: async () => void (await root.require()),
   }
