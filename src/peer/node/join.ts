@@ -29,6 +29,7 @@ import { clusterTables } from '../home/tables.ts'
 import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } from './access/own-content.ts'
 import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue } from './arriving.ts'
+import { departed, notDeparted } from './departure.ts'
 import { withFormerRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
@@ -218,16 +219,18 @@ async function changeTo(
     bootstrap,
     isSame,
     zone,
-    change: { files, tables: { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue }) } },
+    change: { files, tables: { [rejoinTable]: [], ...(!isSame && { members, ...arrivalDue, ...notDeparted }) } },
   }
 }
 
 /** Returns the change that deletes the cluster's secret and tables. The next start creates a cluster of one. */
 export async function planLeave(home: Home): Promise<Change> {
   const { bootstrap: _, ...settings } = await readSettings(home)
+  const cleared = Object.fromEntries([...Object.values(clusterTables), rejoinTable].map((name) => [name, []]))
+
   return {
     files: { 'config.json': settingsText(settings), 'cluster.key': null },
-    tables: Object.fromEntries([...Object.values(clusterTables), rejoinTable].map((name) => [name, []])),
+    tables: { ...cleared, ...departed },
   }
 }
 
