@@ -88,6 +88,10 @@ function settingsPage(): string {
     '`potluck config KEY VALUE` changes a setting of this machine, and `potluck config` lists the current values. They are stored in\n' +
       '`config.json` in the home directory. A flag of [`start`](commands.md#start) is saved there if its setting has never been set; otherwise it\n' +
       'applies to that run only. [What you can type](input.md) lists the accepted sizes and times.',
+    '`start` also reads each setting from the environment variable `POTLUCK_SET_<KEY>`, in capitals and with `_` for `.`, such as\n' +
+      '`POTLUCK_SET_LOG_LEVEL=debug`. Separate the items of a list with commas or spaces. A variable overrides `config.json`, yields to a flag, and is\n' +
+      'never saved. An unknown key or invalid value stops the start. `config` still shows and changes the saved value, and says that it is overridden.\n' +
+      'The library ignores these variables.',
     table(['Setting', 'Default', 'Needs a restart', 'Meaning'], rows),
   )
 }

@@ -58,6 +58,7 @@ const setting = object({
   choices: optional(list(text())),
   atOnce: flag('true if a change applies immediately; false if it needs a restart'),
   isDefault: flag('true if the setting has not been set'),
+  variable: optional(text('the environment variable that overrides the saved value in this run')),
 })
 export type SettingInfo = TypeOf<typeof setting>
 

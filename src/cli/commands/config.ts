@@ -3,6 +3,7 @@
 
 import * as commands from '../../advice/commands.ts'
 import * as contentAdvice from '../../advice/content.ts'
+import type { Peer } from '../../api/operations.ts'
 import { silentLog } from '../../base/log.ts'
 import { type ConfigKey, configKeys, showSetting } from '../../peer/home/config.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
@@ -33,9 +34,15 @@ export const registerConfig: Register = (parent) =>
         return `${name.padEnd(10)} ${shown}\n${' '.repeat(11)}${configKeys[name as ConfigKey].explain}`
       })
       await output.result(settings, lines.join('\n'))
+
+      const overrides = await overridesOf(peer, Object.keys(settings))
+      for (const sentence of overrides) output.say(sentence)
       if (value === undefined) return
+
       const warning = key === 'zone' ? await askZoneWarning(peer, value) : settingWarning(String(key), value)
       if (warning) output.say(`warning: ${warning}`)
+      if (overrides.length > 0) return
+
       const isAtOnce = configKeys[key as ConfigKey].atOnce
       const condition =
         key === 'presence' ? `, if every member runs 0.3.0 or later; '${commands.doctor()}' checks that` : ''
@@ -50,3 +57,16 @@ export const registerConfig: Register = (parent) =>
       if (key === 'copies') output.say(contentAdvice.changeExistingPins)
     },
   })
+
+/** A sentence for each of these settings that the environment of the running peer overrides. */
+async function overridesOf(peer: Peer, keys: readonly string[]): Promise<string[]> {
+  // A running peer of an earlier release may lack this operation, and reads no such variables.
+  const settings = await Array.fromAsync(peer.overview.settings()).catch(() => [])
+
+  return settings
+    .filter(({ key, variable }) => variable && keys.includes(key))
+    .map(
+      ({ key, value, variable }) =>
+        `${key} is '${value}' in the running peer: ${variable} in its environment overrides the saved setting`,
+    )
+}

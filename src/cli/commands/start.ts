@@ -13,6 +13,7 @@ import { openProtocols } from '../../interfaces/servers/protocols.ts'
 import { openHubIndex, openServers } from '../../interfaces/servers/servers.ts'
 import { publicBootstrapHint } from '../../peer/home/bootstrap.ts'
 import { type Config, keepFlags, parseSetting, showSetting } from '../../peer/home/config.ts'
+import { settingsIn, variableOf } from '../../peer/home/config-environment.ts'
 import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { exitCodes, NodeError } from '../../peer/home/errors.ts'
 import { isTaken } from '../../peer/home/lock.ts'
@@ -100,6 +101,18 @@ function flagsToConfig(flags: Record<string, unknown>, output: Output): Partial<
   return { ...Object.fromEntries(settings), ...switches } as Partial<Config>
 }
 
+/** The settings of the environment that no flag overrides. Throws CONFIG_INVALID. */
+function settingsOfEnvironment(flags: Partial<Config>, output: Output): Partial<Config> {
+  const entries = Object.entries(settingsIn(process.env)).filter(([key]) => !Object.hasOwn(flags, key))
+
+  for (const [key] of entries) {
+    const warning = settingWarning(key, process.env[variableOf(key)])
+    if (warning) output.say(`warning: ${variableOf(key)}: ${warning}`)
+  }
+
+  return Object.fromEntries(entries)
+}
+
 /** Throws REQUEST_INVALID. */
 function logForm(given: unknown = 'plain'): LogForm {
   const form = logForms.find((one) => one === given)
@@ -121,6 +134,9 @@ async function start(
   { form, opens }: { form: LogForm; opens: boolean },
 ): Promise<void> {
   const { home, output } = context
+  const fromEnvironment = settingsOfEnvironment(flags, output)
+  const given = { ...fromEnvironment, ...flags }
+
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../peer/operations/open.ts')
@@ -131,13 +147,22 @@ async function start(
   })
   const log = adjustableLog(lines, 'info')
   const [isNew, wasStarted] = [await home.isMissing(), hasKeys(home)]
-  await using peer = await openPeer({ home, online: true, doing: 'start', flags, log, signal, hasDesktop: true })
+  await using peer = await openPeer({
+    home,
+    online: true,
+    doing: 'start',
+    flags: given,
+    fromEnvironment,
+    log,
+    signal,
+    hasDesktop: true,
+  })
   if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   const deps = { peer, home, log, scope }
   // Open these listeners before saving the flags, so that an address that does not work is not saved.
-  const protocols = await openProtocols(deps, peer.settings, flags)
+  const protocols = await openProtocols(deps, peer.settings, given)
   await saveFlags(context, flags, peer)
   const routing = peer.settings.hub ? await openHubIndex(deps) : null
   const { api, gateway } = await openServers(deps, peer.settings)

@@ -162,7 +162,11 @@ export class OnlineLifecycle implements AsyncDisposable {
       await this.#inTurn({}, async () => {
         if (isWelcome === undefined || online !== this.#online) return
         if (isWelcome) return await table.write([{ delete: rejoinRow }])
-        const invite = { hub: false, addresses: bootstrap.slice(-limits.inviteAddressesMax) }
+
+        // A join saves its addresses, which those of the environment must not be.
+        const { bootstrap: saved = [] } = await readSettings(this.#deps.home)
+        const addresses = this.#isFromEnvironment('bootstrap') ? saved : bootstrap
+        const invite = { hub: false, addresses: addresses.slice(-limits.inviteAddressesMax) }
         await this.#joinOnce(inviteLine(online.host.secrets()!, invite), { signal })
       })
     } catch (error) {
@@ -206,7 +210,9 @@ export class OnlineLifecycle implements AsyncDisposable {
     const back = await inverseChange(this.#deps, change)
     try {
       await changeHome(this.#deps, change)
-      await this.open(mergeConfig({ ...before, ...placed, network: 'private', bootstrap }, {}))
+      await this.open(
+        mergeConfig({ ...before, ...placed, ...this.#deps.fromEnvironment, network: 'private', bootstrap }, {}),
+      )
     } catch (error) {
       await this.#return(async () => {
         await changeHome(this.#deps, back)
@@ -299,8 +305,9 @@ export class OnlineLifecycle implements AsyncDisposable {
         for (const text of set[key] as string[]) if (key !== 'bootstrap' || text !== publicBootstrap) parseAddress(text)
       if (key === 'zone' && !this.#online) await this.#warnOfStoredZones(set[key] as string)
       if (set.network === 'open') await requireMayBeOpen(this.#deps)
-      if (key === 'bootstrap') return await this.#setBootstrap(set[key] as string[])
-      if (configKeys[key as ConfigKey].atOnce) {
+      if (key === 'bootstrap')
+        return await this.#setBootstrap(set[key] as string[], this.#deps.fromEnvironment?.bootstrap)
+      if (configKeys[key as ConfigKey].atOnce && !this.#isFromEnvironment(key as ConfigKey)) {
         const config = mergeConfig(set, this.#config)
         // Apply the value before saving it, so that a rejected value is not saved.
         await this.#appliers.get(key as ConfigKey)?.(config)
@@ -310,6 +317,10 @@ export class OnlineLifecycle implements AsyncDisposable {
       }
       return await configure(home, key, value)
     })
+  }
+
+  #isFromEnvironment(key: ConfigKey): boolean {
+    return this.#deps.fromEnvironment?.[key] !== undefined
   }
 
   async #warnOfStoredZones(zone: string): Promise<void> {
@@ -363,7 +374,7 @@ export class OnlineLifecycle implements AsyncDisposable {
   followDisks(): Promise<void> {
     return this.#inTurn({}, async () => {
       const [before, capacity] = [this.#defaultCapacity, this.#capacityOfDisks()]
-      const follows = capacity !== before && this.#config.capacity === before
+      const follows = capacity !== before && this.#config.capacity === before && !this.#isFromEnvironment('capacity')
       if (follows && (await readSettings(this.#deps.home)).capacity === undefined) {
         const config = mergeConfig({ capacity }, this.#config)
         await this.#online?.change(config)

@@ -77,6 +77,8 @@ export interface OnlineDeps extends ActivityDeps {
   observer?: Observer
   /** The settings that were given when the peer was opened, which config.json may not have. */
   flags?: Partial<Config>
+  /** Those of `flags` that come from environment variables. They stay in force when config.json changes. */
+  fromEnvironment?: Partial<Config>
 }
 
 /** Everything that a peer needs from the operating system, except its home directory and its store. */

@@ -40,6 +40,8 @@ export interface OpenOptions extends Abortable {
   doing: string
   /** Settings that override config.json. */
   flags?: Partial<Config>
+  /** Those of `flags` that come from environment variables. */
+  fromEnvironment?: Partial<Config>
   /** An adjustable log follows `log.level`, and keeps its own level while that is not set. */
   log?: Log & Partial<AdjustableLog>
   /** Alerts may appear on the desktop. Default: no. */
@@ -55,6 +57,7 @@ export async function openPeer({
   online,
   doing,
   flags = {},
+  fromEnvironment = {},
   log: output = silentLog,
   hasDesktop = false,
   signal,
@@ -96,7 +99,11 @@ export async function openPeer({
   const local = { mdns: config.mdns, upnp: config.upnp }
   const openOther: OpenHome = (home, options) => reachHome(home, { ...options, flags: local })
   const setLogLevel = output.setLevel
-  const peer = new LocalPeer({ ...deps, ...parts, ...links, flags, openOther, setLogLevel }, config, scope.move())
+  const peer = new LocalPeer(
+    { ...deps, ...parts, ...links, flags, fromEnvironment, openOther, setLogLevel },
+    config,
+    scope.move(),
+  )
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()

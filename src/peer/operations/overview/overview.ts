@@ -41,6 +41,7 @@ export interface OverviewDeps extends Pick<RiskQuestion, 'safety'> {
   operations: Operations
   /** The settings in force. */
   config: () => Config
+  fromEnvironment?: Partial<Config>
   /** Undefined while the peer is offline. */
   online: () => Online | undefined
   /** Throws NO_PEER. */
@@ -125,9 +126,9 @@ export class Overview implements PeerOverview, Worker {
   }
 
   settings: PeerOverview['settings'] = (options = {}) => {
-    const { home, store, config, operations } = this.#deps
+    const { home, store, config, fromEnvironment, operations } = this.#deps
     return operations.stream(options, async function* () {
-      yield* describeSettings(config(), withDiskDefaults(await readSettings(home), store.disks))
+      yield* describeSettings(config(), withDiskDefaults(await readSettings(home), store.disks), fromEnvironment)
     })
   }
 

@@ -2,10 +2,15 @@
 import type { SettingInfo } from '../../../api/overview.ts'
 import { exactSize, exactTime } from '../../../core/units.ts'
 import { type Config, type ConfigKey, configKeys, mergeConfig, showSetting } from '../../home/config.ts'
+import { variableOf } from '../../home/config-environment.ts'
 
 /** `file` is what config.json holds. */
-export function* describeSettings(inForce: Config, file: Partial<Config>): Generator<SettingInfo> {
-  const next = mergeConfig({}, file)
+export function* describeSettings(
+  inForce: Config,
+  file: Partial<Config>,
+  fromEnvironment: Partial<Config> = {},
+): Generator<SettingInfo> {
+  const next = mergeConfig(fromEnvironment, file)
   for (const key of Object.keys(configKeys) as ConfigKey[]) {
     const { explain, atOnce = false, choices } = configKeys[key]
     const [now, later] = [plain(key, inForce[key]), plain(key, next[key])]
@@ -13,6 +18,7 @@ export function* describeSettings(inForce: Config, file: Partial<Config>): Gener
       ...{ key, value: now, explain, atOnce, kind: kindOf(key), isDefault: !Object.hasOwn(file, key) },
       ...(later !== now && { next: later }),
       ...(choices && { choices: [...choices] }),
+      ...(Object.hasOwn(fromEnvironment, key) && { variable: variableOf(key) }),
     }
   }
 }

@@ -1,0 +1,30 @@
+// Settings from POTLUCK_SET_* variables. Only `potluck start` reads them, and they are never saved.
+import { type Config, type ConfigKey, configKeys, parseSetting } from './config.ts'
+import { NodeError } from './errors.ts'
+
+const prefix = 'POTLUCK_SET_'
+
+/** For `log.level`: POTLUCK_SET_LOG_LEVEL. */
+export function variableOf(key: string): string {
+  return prefix + key.toUpperCase().replaceAll('.', '_')
+}
+
+/** Throws CONFIG_INVALID naming the variable. */
+export function settingsIn(env: Readonly<Record<string, string | undefined>>): Partial<Config> {
+  const keys = Object.keys(configKeys) as ConfigKey[]
+  const settings: Record<string, unknown> = {}
+
+  for (const [variable, value] of Object.entries(env)) {
+    if (!variable.startsWith(prefix) || value === undefined) continue
+
+    const key = keys.find((one) => variableOf(one) === variable)
+    if (!key) {
+      const known = keys.map((one) => variableOf(one).slice(prefix.length)).join(', ')
+      throw new NodeError('CONFIG_INVALID', `${variable} names no setting; ${prefix} can be followed by ${known}`)
+    }
+
+    settings[key] = parseSetting(key, value, variable)
+  }
+
+  return settings
+}
