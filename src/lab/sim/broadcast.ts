@@ -66,11 +66,12 @@ export class SimulatedGossip {
   }
 
   #deliver(to: Host, topic: string, message: { from: PeerId; bytes: Uint8Array }, delayMs: number): void {
-    this.#fabric.time.schedule(delayMs, () => {
+    const receive = (): void => {
       if (to.clock.asleep || to.machine.host !== to) return
       for (const listen of [...(this.#listeners.get(to)?.get(topic) ?? [])])
         listen({ from: message.from, bytes: message.bytes.slice() })
-    })
+    }
+    this.#fabric.time.schedule(delayMs, () => to.clock.process(receive))
   }
 
   /** The hosts that are reachable over any number of hops, each with the total delay. */

@@ -206,6 +206,10 @@ export class PeerClock implements Clock {
   #sleptMs = 0
   #asleepSinceMs: number | undefined
   #isStopped = false
+  /** The processor time that each timer and each received message takes. With 0 the processor is infinitely fast. */
+  eventMs = 0
+  /** The events that wait for the processor, oldest first. */
+  readonly #backlog: (() => void)[] = []
 
   constructor(time: Pick<SimulatedTime, 'nowMs' | 'schedule'>, { skewMs = 0 }: { skewMs?: number } = {}) {
     this.#time = time
@@ -243,6 +247,20 @@ export class PeerClock implements Clock {
       timer.cancel?.()
       this.#timers.delete(timer)
     }
+  }
+
+  /** Runs an event when the processor has finished the earlier ones. */
+  process(event: () => void): void {
+    if (this.eventMs === 0 && this.#backlog.length === 0) event()
+    else if (this.#backlog.push(event) === 1) this.#processNext()
+  }
+
+  #processNext(): void {
+    this.#time.schedule(this.eventMs, () => {
+      const event = this.#backlog.shift()!
+      if (this.#backlog.length > 0) this.#processNext()
+      event()
+    })
   }
 
   /** Sets the wall clock forward or back, as a person or NTP does. */
@@ -288,9 +306,10 @@ export class PeerClock implements Clock {
   }
 
   #arm(timer: PeerTimer): void {
-    timer.cancel = this.#time.schedule(timer.dueMs - this.monotonicMs(), () => {
-      this.#timers.delete(timer)
-      timer.fire()
-    })
+    const fire = (): void => {
+      // While the timer waited for the processor, it may have been cancelled, or the machine may have gone to sleep.
+      if (!this.asleep && this.#timers.delete(timer)) timer.fire()
+    }
+    timer.cancel = this.#time.schedule(timer.dueMs - this.monotonicMs(), () => this.process(fire))
   }
 }

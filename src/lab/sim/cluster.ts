@@ -71,6 +71,8 @@ export interface SimulatedPeer<P> {
   readonly book: Map<PeerId, string[]>
   invitedBy: string[]
   skewMs: number
+  /** See `PeerClock.eventMs`. */
+  eventMs: number
   run: Run<P> | undefined
 }
 
@@ -141,6 +143,7 @@ export class Cluster<P extends AsyncDisposable> {
       book: new Map(),
       invitedBy: this.running().map((other) => `${other.machine.address}/p2p/${other.peer}`),
       skewMs: this.skippedMs,
+      eventMs: 0,
       run: undefined,
     }
     if (this.#disksLie) Object.assign(added.disk.faults, earlyAckFaults)
@@ -166,6 +169,7 @@ export class Cluster<P extends AsyncDisposable> {
     if (peer.run) throw new Error(`${peer.name} is already running`)
     peer.machine.isOn = true
     const clock = new PeerClock(this.time, { skewMs: peer.skewMs })
+    clock.eventMs = peer.eventMs
     const { machine, book } = peer
     const disk = peer.disk.mount(clock)
     const [self, invited] = [peer.peer, this.#invited]
@@ -259,6 +263,12 @@ export class Cluster<P extends AsyncDisposable> {
     this.fabric.changed()
   }
 
+  /** Sets the processor time that a machine needs for each timer and message. It survives restarts. */
+  slowDown(peer: SimulatedPeer<P>, eventMs: number): void {
+    peer.eventMs = eventMs
+    if (peer.run) peer.run.clock.eventMs = eventMs
+  }
+
   /** Shifts a machine's wall clock. The offset survives restarts. */
   skew(peer: SimulatedPeer<P>, byMs: number): void {
     this.skewed.add(peer)
@@ -287,7 +297,7 @@ export class Cluster<P extends AsyncDisposable> {
   }
 
   /**
-   * Ends partitions, makes slow and full disks normal again, and wakes all machines. Does not restart stopped programs
+   * Ends partitions, makes disks and processors normal again, and wakes all machines. Does not restart stopped programs
    * or reconnect unplugged machines.
    */
   healAll(): void {
@@ -295,6 +305,7 @@ export class Cluster<P extends AsyncDisposable> {
     for (const peer of this.peers) {
       peer.disk.faults.slowness = this.#disksLie ? earlyAckFaults.slowness : 1
       peer.disk.faults.isFull = false
+      this.slowDown(peer, 0)
       this.wake(peer)
     }
   }

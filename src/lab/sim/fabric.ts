@@ -291,7 +291,7 @@ export class SimulatedConnection {
     const from = this.other(lane.to)
     const delayMs = extraMs + this.#fabric.delayMs(from.machine, lane.to.machine)
     lane.lastAtMs = Math.max(lane.lastAtMs, time.nowMs + delayMs)
-    const arrive = () => this.#arrive(lane)
+    const arrive = () => lane.to.clock.process(() => this.#arrive(lane))
     if (lane.lastAtMs === time.nowMs) queueMicrotask(arrive)
     else time.schedule(lane.lastAtMs - time.nowMs, arrive)
   }
