@@ -49,6 +49,13 @@ export function dialFailure(error: unknown, target: string): NetError {
   return new NetError('DIAL_FAILED', `could not connect to ${target}: ${shown}`, { retryable: true, cause: error })
 }
 
+/** True for the error of `dialFailure` if the dial reached this peer itself. */
+export function isOwnAddress(failure: unknown): boolean {
+  const { cause } = failure as Error
+
+  return cause !== undefined && flatten(cause).every((error) => dialReason(error) === itself)
+}
+
 const otherNetworkReason = 'that peer belongs to another private network, or to none'
 const anotherPeer = 'another peer answers there (its PeerId is different)'
 const itself = 'that is this peer itself'

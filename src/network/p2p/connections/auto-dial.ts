@@ -13,7 +13,9 @@ import type { PeerId, PeerInfo } from '../../../core/peer.ts'
 import type { Network } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
+import { isOwnAddress } from '../failures.ts'
 import { networkLimits } from '../limits.ts'
+import { addressesBehind } from './shared-names.ts'
 
 interface Target {
   dial: string | PeerInfo
@@ -26,6 +28,8 @@ interface Target {
   /** The last dial reached the peer, which is in a different network or hung up. */
   isRefused?: boolean
   wasTried?: boolean
+  /** The last dial reached only this peer itself, as when all servers have the same list of addresses. */
+  isSelf?: boolean
 }
 
 const failuresMost = 8
@@ -129,14 +133,14 @@ export class AutoDialer extends WakeableWorker {
 
   /** Bootstrap addresses whose last dial failed. */
   unreached(): string[] {
-    return [...this.#targets.values()].flatMap(({ dial, failures }) =>
-      typeof dial === 'string' && failures > 0 ? dial : [],
+    return [...this.#targets.values()].flatMap(({ dial, failures, isSelf }) =>
+      typeof dial === 'string' && failures > 0 && !isSelf ? dial : [],
     )
   }
 
   status(): string {
     const connected = this.#network.connected().length
-    const waiting = [...this.#targets.values()].filter(({ failures }) => failures > 0).length
+    const waiting = [...this.#targets.values()].filter(({ failures, isSelf }) => failures > 0 && !isSelf).length
     if (waiting === 0) return `connected to ${counted(connected, 'peer')}`
     return `connected to ${counted(connected, 'peer')}, trying ${waiting} that did not answer`
   }
@@ -145,6 +149,9 @@ export class AutoDialer extends WakeableWorker {
     const connected = new Map(this.#network.connected().map(({ peer, relayed }) => [peer, { relayed }]))
     const open: Target[] = []
     for (const [key, target] of this.#targets) {
+      // A lone peer keeps trying its own name, which may gain the addresses of others.
+      if (target.isSelf && connected.size > 0) continue
+
       const connection = target.peer && connected.get(target.peer)
       if (!connection || (connection.relayed && needsDirectConnection(target))) open.push(target)
       // The peer is connected, but its dial is still waiting for identify. `#dial` updates the target when it ends.
@@ -174,7 +181,8 @@ export class AutoDialer extends WakeableWorker {
   async #dial(target: Target, signal: AbortSignal): Promise<void> {
     this.#dialing.add(target)
     try {
-      target.peer = await this.#network.connect(target.dial, { signal })
+      target.peer = await this.#connect(target, signal)
+      target.isSelf = false
       target.failures = 0
       target.isRefused = false
       // Remove a discovered peer once it is connected. `disconnected` adds it again when its connection closes.
@@ -188,8 +196,22 @@ export class AutoDialer extends WakeableWorker {
     this.wake()
   }
 
+  async #connect({ dial }: Target, signal: AbortSignal): Promise<PeerId> {
+    if (typeof dial !== 'string') return await this.#network.connect(dial, { signal })
+
+    const addresses = await addressesBehind(dial)
+    try {
+      return await Promise.any(addresses.map((address) => this.#network.connect(address, { signal })))
+    } catch (error) {
+      const { errors } = error as AggregateError
+      throw errors.find((one) => !isOwnAddress(one)) ?? errors[0]
+    }
+  }
+
   #failed(target: Target, error: unknown): void {
-    const log = target.isBootstrap && target.failures === 0 ? this.#log.warn : this.#log.debug
+    target.isSelf = target.peer === undefined && isOwnAddress(error)
+
+    const log = target.isBootstrap && target.failures === 0 && !target.isSelf ? this.#log.warn : this.#log.debug
     log(`${target.isBootstrap ? 'bootstrap: ' : ''}${sentenceOf(error)}`)
     target.failures++
     target.isRefused = ['OTHER_NETWORK', 'HUNG_UP'].includes(codeOf(error) ?? '')

@@ -1,5 +1,6 @@
 // The worker that keeps a peer connected, on a virtual clock: whom it dials, when, and when it gives up.
 import assert from 'node:assert/strict'
+import dns from 'node:dns/promises'
 import test from 'node:test'
 import type { CodedError } from '../../../../src/base/errors.ts'
 import { silentLog } from '../../../../src/base/log.ts'
@@ -9,6 +10,7 @@ import type { PeerId } from '../../../../src/core/peer.ts'
 import type { Network } from '../../../../src/core/ports.ts'
 import { AutoDialer } from '../../../../src/network/p2p/connections/auto-dial.ts'
 import { NetError } from '../../../../src/network/p2p/errors.ts'
+import { dialFailure } from '../../../../src/network/p2p/failures.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
 const far = '/ip4/192.0.2.1/tcp/4101/p2p/far'
@@ -186,4 +188,33 @@ test('the first dial is pending until the peer has identified itself, although i
   identified.resolve('far')
   await clock.advance(1)
   assert.ok(!meeting.isFirstDialPending)
+})
+
+test("every address of a name is dialed once it resolves, although the first is this peer's own", async (t) => {
+  const lookup = t.mock.method(dns, 'lookup', () => Promise.reject(new Error('not yet')))
+  const { network, clock, connected } = setUp(t, { bootstrap: ['/dns4/members.invalid/tcp/4101'] })
+  network.connect = async (address) => {
+    if (!/192\.0\.2\.[23]/.test(address)) throw dialFailure(new Error('Can not dial self'), address)
+    connected.add(address)
+    return address
+  }
+  await clock.advance(60_000)
+
+  lookup.mock.mockImplementation(async () => [1, 2, 3].map((at) => ({ address: `192.0.2.${at}`, family: 4 })))
+  await clock.advance(90_000)
+
+  assert.deepEqual([...connected], ['/ip4/192.0.2.2/tcp/4101', '/ip4/192.0.2.3/tcp/4101'])
+})
+
+test("this peer's own address is no failure, and is not dialed while it has company", async (t) => {
+  const { clock, dials, meeting, fail, call } = setUp(t, { bootstrap: ['/ip4/192.0.2.1/tcp/4101'] })
+  fail(dialFailure(new Error('Can not dial self'), 'it'))
+  await clock.advance(10_000)
+  assert.deepEqual(meeting.unreached(), [])
+
+  call('other')
+  const before = dials.length
+  await clock.advance(3_600_000)
+
+  assert.equal(dials.length, before)
 })
