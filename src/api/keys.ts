@@ -16,6 +16,7 @@ const fields = {
   admin: optional(
     flag('the key can bypass governance mode and lift legal holds, and works only on the machine that created it'),
   ),
+  api: optional(flag("the key can also use the `api.remote` listener, and never has an admin's rights")),
   countsAsAdmin: optional(flag('the key can bypass governance mode and lift legal holds now, with or without `admin`')),
   device: optional(flag('the key belongs to a paired device, and works only on the machine that created it')),
   maker: text('peer ID of the machine that made the key'),
@@ -36,6 +37,7 @@ export const keyOperations = {
       readOnly: optional(flag('the key cannot change anything')),
       appendOnly: fields.appendOnly,
       admin: fields.admin,
+      api: fields.api,
     },
     result: object({ ...fields, secret: text("S3's secret key, WebDAV's password, and a bearer token") }),
   }),

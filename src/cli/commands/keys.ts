@@ -16,15 +16,17 @@ export const registerKeys: Register = (parent) => {
       ['--read-only', 'allow only reading'],
       ['--append-only', 'allow adding objects over S3, but not replacing or deleting them'],
       ['--admin', 'allow bypassing governance mode and lifting legal holds; the key works only on this machine'],
+      ['--api', 'also allow metrics, content, records, pins and names through the api.remote listener'],
     ],
     examples: [
       'potluck key create backup',
       'potluck key create tv --folder films --read-only',
       'potluck key create laptop --append-only',
+      'potluck key create shop --api',
     ],
     action: onPeer(async ({ peer, output, signal }, [name = ''], flags) => {
-      const { folder: folders, readOnly, appendOnly, admin } = flags as CreateFlags
-      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, signal })
+      const { folder: folders, readOnly, appendOnly, admin, api } = flags as CreateFlags
+      const made = await peer.keys.create(name, { folders, readOnly, appendOnly, admin, api, signal })
       await output.result(made, `ID      ${made.id}\nsecret  ${made.secret}`)
       output.say(`the key '${made.name}' is for ${scopeOf(made)}; its secret is not shown again`)
     }),
@@ -74,9 +76,9 @@ export const registerKeys: Register = (parent) => {
   })
 }
 
-type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true }
+type CreateFlags = { folder?: string[]; readOnly?: true; appendOnly?: true; admin?: true; api?: true }
 
-function scopeOf({ folders, readOnly, appendOnly, admin }: KeyInfo): string {
+function scopeOf({ folders, readOnly, appendOnly, admin, api }: KeyInfo): string {
   const kind = (readOnly && 'read-only') || (appendOnly && 'append-only') || (admin && 'admin')
-  return `${folders?.join(', ') ?? 'everything that is not private'}${kind ? `, ${kind}` : ''}`
+  return `${folders?.join(', ') ?? 'everything that is not private'}${kind ? `, ${kind}` : ''}${api ? ', with the remote API' : ''}`
 }

@@ -46,11 +46,15 @@ export function argumentsOf(
   return object(Object.fromEntries(Object.entries(fields).filter(([name]) => name !== except)))
 }
 
-/** All operations share one route, because Fastify compiles a function for every route. */
+/**
+ * All operations share one route, because Fastify compiles a function for every route. `restrict` may refuse
+ * or change the validated arguments.
+ */
 export function serveOperations(
   app: FastifyInstance,
   peerFor: (request: FastifyRequest) => Peer,
   all: readonly Route[],
+  restrict?: (request: FastifyRequest, operation: Operation, args: Args) => Args,
 ): void {
   const byPath = new Map(all.map((named) => [named.operation.path, { named, read: argumentReader(named.operation) }]))
   app.post('/api/v1/*', async (request, reply) => {
@@ -63,7 +67,8 @@ export function serveOperations(
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
       const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', headerText(warning))
-      const args = read(request, warn)
+      const given = read(request, warn)
+      const args = restrict ? restrict(request, operation, given) : given
       if (operation.path === 'config') warn(settingWarning(String(args.key), args.value))
       if (operation.path === 'config' && args.key === 'zone' && typeof args.value === 'string')
         warn(await askZoneWarning(peerFor(request), args.value))

@@ -1,5 +1,5 @@
-// Authenticates requests to Kubo's RPC and the Pinning Service API. Accepts the API token, and access keys that are not
-// limited to folders.
+// Authenticates requests to Kubo's RPC, the Pinning Service API and the remote API. Accepts the API token, if one is
+// given, and access keys that are not limited to folders.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as commands from '../../advice/commands.ts'
 import { codeOf } from '../../base/errors.ts'
@@ -11,10 +11,10 @@ import { hasToken } from './listen.ts'
 
 export class Logins {
   readonly #deps: RpcDeps
-  readonly #token: string
+  readonly #token: string | undefined
   readonly #failed: FailedLogins
 
-  constructor(deps: RpcDeps, token: string) {
+  constructor(deps: RpcDeps, token: string | undefined) {
     this.#deps = deps
     this.#token = token
     this.#failed = new FailedLogins(deps.clock)
@@ -29,7 +29,7 @@ export class Logins {
         `send the secret of an access key as a bearer token; '${commands.keyCreate()}' makes one`,
       )
     // Check the API token before the rate limit, so that others' failed logins never lock out the peer's own user.
-    if (hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
+    if (this.#token && hasToken({ headers: { authorization: `Bearer ${secret}` } }, this.#token))
       return { keyId: undefined, isReadOnly: false }
     const id = idOf(secret)
     const waitSeconds = Math.ceil(this.#failed.waitMs(request, id) / 1_000)
@@ -45,7 +45,7 @@ export class Logins {
     if (!grant)
       throw new NodeError('TOKEN_INVALID', 'the token is wrong, or its access key does not work on this machine')
     if (grant.folders) throw new NodeError('ACCESS_DENIED', 'this API does not accept keys that are limited to folders')
-    return { keyId: grant.id, isReadOnly: grant.isReadOnly }
+    return { keyId: grant.id, isReadOnly: grant.isReadOnly, isApi: grant.isApi === true }
   }
 }
 

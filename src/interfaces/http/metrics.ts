@@ -1,6 +1,8 @@
 // A peer's metrics for Prometheus. They identify no content and no other machine, so scraping needs no token, except
-// through a reverse proxy. They are documented in docs/reference/monitoring.md.
+// through a reverse proxy or the remote API. They are documented in docs/reference/monitoring.md.
+import type { FastifyInstance } from 'fastify'
 import { problemKinds } from '../../api/alerts.ts'
+import type { Peer } from '../../api/operations.ts'
 import type { Status } from '../../api/peer.ts'
 
 type Sample = readonly [value: number | boolean | undefined, labels?: Record<string, string>]
@@ -16,6 +18,14 @@ interface Metric {
 export interface ProcessUse {
   cpuSeconds: number
   memoryBytes: number
+}
+
+export function serveMetrics(app: FastifyInstance, peer: Pick<Peer, 'status'>): void {
+  app.get('/metrics', async (_request, reply) => {
+    const { user, system } = process.cpuUsage()
+    const use = { cpuSeconds: (user + system) / 1e6, memoryBytes: process.memoryUsage.rss() }
+    return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
+  })
 }
 
 export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {

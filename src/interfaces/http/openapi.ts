@@ -32,19 +32,20 @@ const schemas = {
   Progress: progress,
 }
 
+const localApi = {
+  routes: [...listOperations(operations), ...legacyRoutes],
+  url: 'http://127.0.0.1:5101',
+  description: 'The API of a running peer: loopback only, with a bearer token.',
+}
+
 /** An OpenAPI 3.1 document. */
-export function openApi(version: string): object {
+export function openApi(version: string, { routes, url, description } = localApi): object {
   return {
     openapi: '3.1.0',
-    info: { title: 'potluck', version, description: 'The API of a running peer: loopback only, with a bearer token.' },
-    servers: [{ url: 'http://127.0.0.1:5101' }],
+    info: { title: 'potluck', version, description },
+    servers: [{ url }],
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas },
-    paths: Object.fromEntries(
-      [...listOperations(operations), ...legacyRoutes].map((each) => [
-        `/api/v1/${each.operation.path}`,
-        { post: describe(each) },
-      ]),
-    ),
+    paths: Object.fromEntries(routes.map((each) => [`/api/v1/${each.operation.path}`, { post: describe(each) }])),
   }
 }
 

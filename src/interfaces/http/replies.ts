@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { sentenceOf } from '../../base/errors.ts'
-import { NodeError } from '../../peer/home/errors.ts'
+import { describeError, NodeError } from '../../peer/home/errors.ts'
 
 export function accepts(request: FastifyRequest, type: string): boolean {
   return (request.headers.accept ?? '').split(',').some((part) => part.split(';', 1)[0]?.trim().toLowerCase() === type)
@@ -57,6 +57,12 @@ export function abortOnDisconnect(response: ServerResponse, sentence: string): A
  */
 export function dropBody(request: IncomingMessage): IncomingMessage {
   return request.removeAllListeners('readable').resume()
+}
+
+/** An error handler that answers in the API's format. */
+export function sendError(error: unknown, _request: FastifyRequest, reply: FastifyReply): void {
+  const { http, ...shown } = describeError(asRequestError(error))
+  void reply.status(http).send({ error: shown })
 }
 
 /** Converts Fastify's own client errors, such as malformed JSON, to REQUEST_INVALID. Other errors are unchanged. */

@@ -6,7 +6,7 @@ import Fastify, { type FastifyInstance } from 'fastify'
 import { listOperations } from '../../api/operation.ts'
 import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
-import { describeError, NodeError } from '../../peer/home/errors.ts'
+import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
 import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
 import { serveOperations } from './answers.ts'
@@ -17,10 +17,10 @@ import { entranceOf, type HostSettings } from './hosts.ts'
 import { legacyRoutes } from './legacy.ts'
 import { httpLimits } from './limits.ts'
 import { hasToken, listen, noSchemas } from './listen.ts'
-import { metricsOf, metricsText } from './metrics.ts'
+import { serveMetrics } from './metrics.ts'
 import { openApi } from './openapi.ts'
 import { isOpen, type PageDeps, servePage } from './page.ts'
-import { asRequestError } from './replies.ts'
+import { sendError } from './replies.ts'
 import { routeRouting } from './routing.ts'
 
 export interface ApiServer extends AsyncDisposable {
@@ -61,10 +61,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   let answerLink: RequestListener | undefined
   const { hosts = () => noHosts } = options
   guard(app, { ...options, hosts, links: () => answerLink })
-  app.setErrorHandler((error, _request, reply) => {
-    const { http, ...shown } = describeError(asRequestError(error))
-    void reply.status(http).send({ error: shown })
-  })
+  app.setErrorHandler(sendError)
   app.setNotFoundHandler((request, reply) => {
     void reply
       .status(404)
@@ -73,11 +70,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   app.get('/health', async ({ headers }) =>
     entranceOf(headers, hosts()).kind === 'local' ? { ok: true, version: options.version } : { ok: true },
   )
-  app.get('/metrics', async (_request, reply) => {
-    const { user, system } = process.cpuUsage()
-    const use = { cpuSeconds: (user + system) / 1e6, memoryBytes: process.memoryUsage.rss() }
-    return await reply.type('text/plain; version=0.0.4').send(metricsText(metricsOf(await peer.status(), use)))
-  })
+  serveMetrics(app, peer)
   app.get('/api/v1/openapi.json', async () => openApi(options.version))
   serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
   serveEvents(app, () => peer)

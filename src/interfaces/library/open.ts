@@ -13,7 +13,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { Home, homePath } from '../../peer/home/home.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { openPeer } from '../../peer/operations/open.ts'
-import { openProtocol, openProtocols, type Protocol } from '../servers/protocols.ts'
+import { openProtocol, openProtocols } from '../servers/protocols.ts'
 import { openHubIndex, openServers, type ServersDeps } from '../servers/servers.ts'
 import { Calls, onAbort, signalFrom } from './calls.ts'
 import { wrongArgument } from './errors.ts'
@@ -77,7 +77,7 @@ export function partsOf(peer: unknown): Opened {
   return parts
 }
 
-export async function serve(protocol: Protocol, peer: unknown, options: Options): Promise<Listener> {
+export async function serve(protocol: 's3' | 'webdav', peer: unknown, options: Options): Promise<Listener> {
   const { local, calls, scope } = partsOf(peer)
   calls.requireOpen()
   const address = parseSetting(protocol, options.address, protocol === 's3' ? 'serveS3' : 'serveWebdav') as string

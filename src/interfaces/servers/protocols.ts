@@ -1,4 +1,5 @@
-// Opens the S3 and WebDAV listeners that the settings ask for. Each adapter is loaded only if it is needed.
+// Opens the listeners for access keys that the settings ask for: S3, WebDAV and the remote API. Each adapter is loaded
+// only if it is needed.
 import * as commands from '../../advice/commands.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -9,9 +10,15 @@ import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 const adapters = {
   s3: { what: 'S3', load: async () => (await import('../s3/server.ts')).openS3 },
   webdav: { what: 'WebDAV', load: async () => (await import('../webdav/server.ts')).openWebdav },
+  remoteApi: { what: 'remote API', load: async () => (await import('../http/remote/server.ts')).openRemoteApi },
 }
 
 export type Protocol = keyof typeof adapters
+type Addresses = { s3: string | null; webdav: string | null; remoteApi?: string }
+
+function addressIn(settings: Partial<Config>, protocol: Protocol): string | undefined {
+  return protocol === 'remoteApi' ? settings['api.remote'] : settings[protocol]
+}
 
 export async function openProtocol(
   protocol: Protocol,
@@ -22,27 +29,31 @@ export async function openProtocol(
 }
 
 /**
- * Throws if a listener requested by a command-line flag cannot be opened. If one from the saved settings fails, the
- * peer only warns and keeps running, because other members depend on its copies.
+ * Throws if a listener requested by a flag or the environment cannot be opened. If one from the saved settings fails,
+ * the peer only warns and keeps running, because other members depend on its copies.
  */
 export async function openProtocols(
   { peer, log, scope }: { peer: LocalPeer; log: Log; scope: Scope },
   wanted: Partial<Config>,
   flags: Partial<Config>,
-): Promise<{ addresses: Record<Protocol, string | null>; lines: string[] }> {
-  const addresses: Record<Protocol, string | null> = { s3: null, webdav: null }
+): Promise<{ addresses: Addresses; lines: string[] }> {
+  const addresses: Addresses = { s3: null, webdav: null }
   const lines: string[] = []
   for (const protocol of Object.keys(adapters) as Protocol[]) {
-    const [{ what }, address] = [adapters[protocol], wanted[protocol]]
+    const { what } = adapters[protocol]
+    const address = addressIn(wanted, protocol)
     if (!address) continue
+
+    const keyCreate = protocol === 'remoteApi' ? commands.keyCreateForApi : commands.keyCreate
     try {
       addresses[protocol] = scope.use(await openProtocol(protocol, peer, { address, log })).address
-      lines.push(`${what} at ${addresses[protocol]}; '${commands.keyCreate('NAME')}' makes the credentials`)
+      lines.push(`${what} at ${addresses[protocol]}; '${keyCreate('NAME')}' makes the credentials`)
     } catch (error) {
-      if (flags[protocol]) throw error
+      if (addressIn(flags, protocol)) throw error
       log.warn(`${what} is not served: ${sentenceOf(error)}`)
     }
   }
   peer.page.protocols = { s3: addresses.s3 ?? undefined, webdav: addresses.webdav ?? undefined }
+  if (addresses.remoteApi) peer.page.protocols.remoteApi = addresses.remoteApi
   return { addresses, lines }
 }

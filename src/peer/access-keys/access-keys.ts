@@ -6,11 +6,13 @@ import type { KeyInfo } from '../../api/keys.ts'
 import type { PeerKeys } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { codeOf } from '../../base/errors.ts'
 import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import type { Found } from '../../content/records/types.ts'
+import type { Store } from '../../content/store/open.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import {
   acceptPartial,
@@ -28,10 +30,12 @@ import { timeOf } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { isMachineName } from '../home/config.ts'
+import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
+import { hasLeft } from '../node/departure.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import { foldersNamed, presentFolders, replacementIn, unlimited, withPlainIds } from './folders.ts'
-import { freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
+import { apiFieldsOf, freeName, invalid, kindOf, named, newSecret, requireRoom } from './naming.ts'
 import {
   adminKeyContext,
   type EndedKey,
@@ -56,6 +60,7 @@ export interface AccessKeysDeps {
   operations: Operations
   needMember: () => Components
   needFolders: () => AllFolders
+  store: Pick<Store, 'table' | 'pins'>
   clock: Clock
   random: Random
 }
@@ -78,16 +83,17 @@ export class AccessKeys implements PeerKeys {
 
   create: PeerKeys['create'] = (
     name,
-    { folders, readOnly = false, appendOnly = false, admin = false, ...options } = {},
+    { folders, readOnly = false, appendOnly = false, admin = false, api = false, ...options } = {},
   ) =>
     this.#deps.operations.run(options, (signal) =>
       this.#turns.run(async () => {
+        const apiFields = apiFieldsOf(api, { folders, appendOnly, admin })
         const terms = await this.#termsOf(name, { folders, readOnly, signal })
         const kind = kindOf({ readOnly, appendOnly, admin })
         const { ledger, members } = this.#deps.needMember()
         if (admin) requireRight(ledger, members.self, 'createAdminKey')
         requireRoom(await this.#names({ signal }), name)
-        return await this.#add({ ...terms, ...kind }, signal)
+        return await this.#add({ ...terms, ...kind, ...apiFields }, signal)
       }),
     )
 
@@ -215,12 +221,26 @@ export class AccessKeys implements PeerKeys {
 
   /**
    * The grant of a key. Undefined if the key is unknown, does not work here, or belongs to a device. Throws if its
-   * record cannot be read.
+   * record cannot be read, and LEFT_CLUSTER, so that the client tries another member.
    */
   async byId(id: string): Promise<Grant | undefined> {
-    const known = isKeyId(id) ? await this.#known(id) : undefined
+    if (!isKeyId(id)) return undefined
+
+    const known = await this.#known(id)
+    if (await this.#mayBeOfFormerCluster(id, known))
+      throw new NodeError('LEFT_CLUSTER', 'this machine has left its cluster; use another member', { retryable: true })
+
     const grant = known && !known.key.isDevice ? this.#grantOf(known) : undefined
     return typeof grant === 'string' ? undefined : grant
+  }
+
+  /** That cluster goes on creating keys, so any key of which this machine has no record may be one of them. */
+  async #mayBeOfFormerCluster(id: string, known: Known | undefined): Promise<boolean> {
+    const { members } = this.#deps.needMember()
+    if (members.member(members.self)?.state === 'left') return true
+    if (known || !hasLeft(this.#deps.store)) return false
+
+    return (await this.#read(id)).siblings.length === 0
   }
 
   /**
@@ -239,7 +259,7 @@ export class AccessKeys implements PeerKeys {
     const { clock } = this.#deps
     let isOver = false
     const check = async (): Promise<void> => {
-      const stillWorks = await this.byId(id).then(Boolean, () => true)
+      const stillWorks = await this.byId(id).then(Boolean, (error) => codeOf(error) !== 'LEFT_CLUSTER')
       if (isOver) return
       if (stillWorks) cancel = clock.timer(keyLimits.recheckMs, () => void check())
       else end()
@@ -330,6 +350,7 @@ export class AccessKeys implements PeerKeys {
       readOnly: onlyReads(key),
       ...(key.isAppendOnly && { appendOnly: true }),
       ...(key.isAdmin && { admin: true }),
+      ...(key.isApi && { api: true }),
       ...(typeof grant !== 'string' && grant.isAdmin && !key.isDevice && { countsAsAdmin: true }),
       maker,
       made,
@@ -383,6 +404,7 @@ export class AccessKeys implements PeerKeys {
       isAppendOnly: undefined,
       isAdmin: undefined,
       isKept: undefined,
+      isApi: undefined,
       ...terms,
       secret: sealed,
     }

@@ -17,6 +17,21 @@ export function kindOf(
   return { isReadOnly: flags.readOnly || flags.appendOnly, isAppendOnly: flags.appendOnly, isAdmin: flags.admin }
 }
 
+/** The fields that make a key one for the remote API, whose operations know neither folders nor appending. */
+export function apiFieldsOf(
+  api: boolean,
+  { folders, appendOnly, admin }: { folders: readonly string[] | undefined; appendOnly: boolean; admin: boolean },
+): Partial<Pick<StoredKey, 'isApi' | 'isKept'>> {
+  if (typeof api !== 'boolean') throw invalid('api must be true or false')
+  if (!api) return {}
+  if (folders || appendOnly || admin)
+    throw invalid(
+      'a key for the API cannot be limited to folders, append-only or admin; create a separate key for that',
+    )
+
+  return { isApi: true, isKept: true }
+}
+
 export function named(all: readonly Known[], name: string): Known {
   const found = all.filter(({ id, key }) => id === name || key.name === name)
   if (!found[0]) throw new NodeError('KEY_UNKNOWN', `there is no key '${name}'; '${commands.keyLs()}' shows all`)

@@ -42,6 +42,8 @@ const stored = map('access key', {
   isAdmin: maybe(flag),
   /** An admin took the key over with `key keep`. The machine that created it may still know its secret. */
   isKept: maybe(flag),
+  /** A key for the remote API has `isKept` set too, so that no release gives it an admin's rights. */
+  isApi: maybe(flag),
   /** The IDs of the plain folders among `folders`. Absent before potluck 0.6.0. */
   plainIds: maybe(
     list(
@@ -69,6 +71,8 @@ export interface Grant {
   readonly isAppendOnly?: boolean
   /** The key may bypass the governance mode of S3 Object Lock, and lift a legal hold. */
   readonly isAdmin?: boolean
+  /** The key may use the remote API. */
+  readonly isApi?: boolean
   /**
    * Maps each allowed folder (by name, or by ID if private) to whether it is writable. Undefined: all plain folders.
    */
@@ -168,6 +172,7 @@ export function grantOf(rights: Rights, known: Known): Grant | Refusal {
     isReadOnly: onlyReads(key),
     isAppendOnly: key.isAppendOnly === true,
     isAdmin: hasAdminRights(state, known),
+    ...(key.isApi && { isApi: true }),
   }
   return { id, name: key.name, secret: secret.text, ...allowed, folders, plainIds: key.plainIds }
 }

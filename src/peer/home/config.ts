@@ -51,6 +51,8 @@ export interface Config
   readonly listen: readonly string[]
   readonly api: string
   readonly 'api.published': boolean
+  /** HOST:PORT, or empty if the listener is off. */
+  readonly 'api.remote': string
   readonly gateway: string
   /** HOST:PORT, or empty if the listener is off. */
   readonly s3: string
@@ -144,6 +146,11 @@ export const configKeys: KeyDocs = {
       "in a container: the API listens on all addresses, so that its port can be published on the host's 127.0.0.1; it still requires the token and a loopback host name",
     parse: flag,
   },
+  'api.remote': {
+    fallback: '',
+    explain: 'HOST:PORT for probes, and for metrics and applications with an `--api` access key; empty: off',
+    parse: listener(5102),
+  },
   gateway: {
     fallback: '127.0.0.1:8101',
     explain:
@@ -182,13 +189,13 @@ export const configKeys: KeyDocs = {
   },
   'tls.cert': {
     fallback: '',
-    explain: 'PEM file with the certificate chain for S3, WebDAV, WebSocket and paired devices',
+    explain: 'PEM file with the certificate chain for S3, WebDAV, `api.remote`, WebSocket and paired devices',
     parse: absolutePath,
   },
   'tls.key': { fallback: '', explain: 'PEM file with the private key for `tls.cert`', parse: absolutePath },
   insecure: {
     fallback: false,
-    explain: 'allow S3 and WebDAV without TLS on addresses other than loopback',
+    explain: 'allow S3, WebDAV and `api.remote` without TLS on addresses other than loopback',
     parse: flag,
   },
   'pins.origins': {

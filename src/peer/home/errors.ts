@@ -43,6 +43,7 @@ export type NodeErrorCode =
   | 'MOUNT_UNKNOWN'
   | 'MOUNT_UNSUPPORTED'
   | 'NO_HEIR'
+  | 'LEFT_CLUSTER'
   | 'NO_MEMBER'
   | 'NO_PEER'
   | 'NO_THUMBNAIL'
@@ -313,6 +314,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   MOUNT_REFUSED: [failed, 409],
   MOUNT_UNKNOWN: [notFound, 404],
   MOUNT_UNSUPPORTED: [failed, 501],
+  LEFT_CLUSTER: [unavailable, 503],
   NO_HEIR: [unavailable, 503],
   NO_MEMBER: [refused, 403],
   NO_PEER: [noPeer, 503],

@@ -192,11 +192,10 @@ class Client {
     }
     return new Promise((resolve, reject) => {
       const { signal } = call
-      const outgoing = request(
-        new URL(path, this.#api.address),
-        { method, headers, ...(signal && { signal }) },
-        resolve,
-      )
+      const url = new URL(path, this.#api.address)
+      // Only the remote API uses TLS, and loading it would slow down every command.
+      const send = url.protocol === 'https:' ? process.getBuiltinModule('node:https').request : request
+      const outgoing = send(url, { method, headers, ...(signal && { signal }) }, resolve)
       outgoing.on('error', (error) => {
         if (signal?.aborted) reject(signal.reason)
         else if (codeOf(error) === 'ECONNREFUSED') reject(new NodeError('NO_PEER', noPeer))

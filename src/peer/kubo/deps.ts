@@ -28,6 +28,8 @@ export interface Caller {
   /** The ID of the caller's access key. Undefined if the caller used the API token. */
   keyId: string | undefined
   isReadOnly: boolean
+  /** The key may use the remote API. */
+  isApi?: boolean
 }
 
 export const requestsTable = 'pin-requests'

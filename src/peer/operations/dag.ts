@@ -11,7 +11,7 @@ import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { copiesAdded, type PinningDeps, pinContent, requireValidPinRequest, waitForCopies } from './pins.ts'
-import type { Reading } from './reading.ts'
+import type { KeyOptions, Reading } from './reading.ts'
 import { refuseOnStorage } from './role-guard.ts'
 
 interface DagDeps extends Pick<OnlineDeps, 'readable'> {
@@ -63,14 +63,15 @@ export class Dag {
     )
   }
 
-  async #pin(block: Block, options: DagPutOptions): ReturnType<typeof pinContent> {
+  async #pin(block: Block, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {
     const { readable: store, needOnline, pinning, reading } = this.#deps
     const { signal, onProgress } = options
-    const [first, ...others] = reading.plainLinks(block)
+    const linksOf = reading.linksFor(options)
+    const [first, ...others] = linksOf(block)
     using lease = store.lease('dag put')
     if (first) {
       await using content = contentOf({ store, online: needOnline() }, { root: first, lease, signal, onProgress })
-      await content.fetchAll!([first, ...others], { signal, linksOf: reading.plainLinks })
+      await content.fetchAll!([first, ...others], { signal, linksOf })
     }
     await using writer = store.writer(lease)
     await writer.put(block, { signal })

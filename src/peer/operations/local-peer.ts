@@ -84,7 +84,7 @@ import {
   waitForCopies,
 } from './pins.ts'
 import { previewChange } from './preview.ts'
-import { Reading } from './reading.ts'
+import { type KeyOptions, Reading } from './reading.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
@@ -246,7 +246,7 @@ export class LocalPeer implements Peer {
     })
   }
 
-  pinAdd(ref: string, options: PinOptions = {}): Promise<PinInfo> {
+  pinAdd(ref: string, options: PinOptions & KeyOptions = {}): Promise<PinInfo> {
     return this.#operations.run(options, async (signal) => {
       const kept = { ...options, signal }
       requireValidPinRequest(this.#pinning, options)
@@ -257,7 +257,7 @@ export class LocalPeer implements Peer {
         // happen to include a file that a private folder also has.
         const { loose } = this.#deps.store
         const linksOf: LinksOf = (block) =>
-          loose.keeps(block.cid.multihash.bytes) ? this.reading.plainLinks(block) : this.#deps.linksOf(block)
+          loose.keeps(block.cid.multihash.bytes) ? this.reading.linksFor(options)(block) : this.#deps.linksOf(block)
         await content.fetchDag(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
         const label = defaultLabelOf(ref)
         return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
@@ -324,11 +324,11 @@ export class LocalPeer implements Peer {
 
   readonly stat: Peer['stat'] = (ref, options = {}) => stat(this.reading, this.#deps.readable, ref, options)
 
-  async *find(ref: string, options: LongOptions = {}): AsyncGenerator<Found> {
+  async *find(ref: string, options: LongOptions & KeyOptions = {}): AsyncGenerator<Found> {
     const { findProviders } = this.#needOnline().components
     const { reading } = this
     yield* this.#operations.stream(options, async function* (signal) {
-      const { root, space } = await reading.resolve(ref, { signal })
+      const { root, space } = await reading.resolve(ref, { isByKey: options.isByKey, signal })
       if (space) return
 
       let isFound = false

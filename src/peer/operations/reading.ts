@@ -43,7 +43,12 @@ export interface Resolved extends MatchedRef {
   space?: Space | undefined
 }
 
-export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs'> {
+export interface KeyOptions {
+  /** The caller has an access key. For it no private folder exists, and this machine's rights as an admin do not apply. */
+  isByKey?: boolean | undefined
+}
+
+export interface ReadOptions extends LongOptions, KeyOptions, Pick<FetchOptions, 'patienceMs'> {
   /** The caller is not authenticated, so a CID is not looked up in private folders. */
   isAnonymous?: boolean | undefined
   /** No other machine is asked. */
@@ -52,6 +57,11 @@ export interface ReadOptions extends LongOptions, Pick<FetchOptions, 'patienceMs
   resolved?: Resolved
   /** Restricts what the names in the REF can resolve to. */
   restrict?: ((namers: NameResolvers) => NameResolvers) | undefined
+}
+
+function refusePrivateBlock(cid: CID): CID {
+  if (isPrivateBlock(cid)) throw new NodeError('ACCESS_DENIED', 'private folders are not available through this API')
+  return cid
 }
 
 export class Reading {
@@ -80,14 +90,15 @@ export class Reading {
     ref: string,
     {
       isAnonymous = false,
+      isByKey,
       offline,
       isLasting,
       restrict,
       signal,
-    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'offline' | 'restrict'> & { isLasting?: boolean },
+    }: Abortable & Pick<ReadOptions, 'isAnonymous' | 'isByKey' | 'offline' | 'restrict'> & { isLasting?: boolean },
   ): Promise<Resolved> {
     const online = this.#online()
-    const folders = online?.folders
+    const folders = isByKey ? undefined : online?.folders
     let named: Resolved | undefined
     const unixfsRoot = async (name: string, options: Abortable = {}): Promise<CID | undefined> => {
       const root = await folders?.unixfsRoot(name, options)
@@ -99,14 +110,13 @@ export class Reading {
       if (here) named = { ...here, path: [] }
       return here?.root
     }
+    const byName = folders ? { unixfsRoot } : online?.folders?.plain
     const namers =
-      online &&
-      (offline
-        ? localResolvers(online.components, localUnixfsRoot)
-        : resolversOf(online.components, folders && { unixfsRoot }))
+      online && (offline ? localResolvers(online.components, localUnixfsRoot) : resolversOf(online.components, byName))
     const isHere = (root: CID): boolean => named?.root === root || (!isLasting && this.#store.has(root))
     const allowed = namers && restrict ? restrict(namers) : namers
     const resolved = await resolveRef(ref, allowed && { ...allowed, isHere }, { signal, dnslinks: this.dnslinks })
+    if (isByKey) refusePrivateBlock(resolved.root)
     if (named?.root === resolved.root) return { ...resolved, space: named.space }
     // Check private folders before the network: a search would reveal a private CID to other machines.
     const space = isAnonymous || this.#store.has(resolved.root) ? undefined : folders?.privateWith(resolved.root)
@@ -120,6 +130,11 @@ export class Reading {
     if (!hidden) return links
     const why = `${hidden} is in a private folder, so a pin cannot link to it; adding the file publishes it unencrypted`
     throw new NodeError('REQUEST_INVALID', why)
+  }
+
+  /** `plainLinks`, except that a caller with a key must not learn that a private folder has a file. */
+  linksFor({ isByKey }: KeyOptions): (block: Block) => CID[] {
+    return isByKey ? (block) => linksOf(block).map(refusePrivateBlock) : this.plainLinks
   }
 
   /** Whether a block can be read locally. */
@@ -190,7 +205,7 @@ export class Reading {
   async #open(
     ref: string,
     reason: string,
-    { signal, onProgress, patienceMs, isAnonymous, offline, restrict, resolved: given }: ReadOptions,
+    { signal, onProgress, patienceMs, isAnonymous, isByKey, offline, restrict, resolved: given }: ReadOptions,
   ): Promise<{ content: Content; resolved: Resolved } & AsyncDisposable> {
     const isPublishing = publishing.has(reason)
     // For operations on an existing pin, do not look the CID up in private folders. It means the pin, even if a private
@@ -199,7 +214,14 @@ export class Reading {
     const isLasting = isPublishing || reason === 'link'
     const resolved =
       given ??
-      (await this.resolve(ref, { signal, offline, isLasting, restrict, isAnonymous: isAnonymous || isAboutPin }))
+      (await this.resolve(ref, {
+        signal,
+        offline,
+        isLasting,
+        isByKey,
+        restrict,
+        isAnonymous: isAnonymous || isAboutPin,
+      }))
     const { root, space } = resolved
     if (space && isPublishing)
       throw new NodeError(

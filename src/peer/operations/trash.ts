@@ -2,8 +2,9 @@
 // states of a removed folder belong to its entry, and are not listed separately.
 
 import * as commands from '../../advice/commands.ts'
+import type { OptionsOf } from '../../api/operation.ts'
 import type { Peer } from '../../api/operations.ts'
-import type { PinInfo } from '../../api/pins.ts'
+import type { PinInfo, pinOperations } from '../../api/pins.ts'
 import { acceptPartial, Inconclusive, untilGap } from '../../core/inconclusive.ts'
 import { timeOf } from '../../core/units.ts'
 import { ambiguousName, typedIdOf } from '../../folders/registry/namesakes.ts'
@@ -15,7 +16,7 @@ import { rootOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
 import { requireUnnamed } from './names.ts'
 import { listPins, type PinningDeps, restorePin, unpinContent, unpinnedInfo } from './pins.ts'
-import type { Reading } from './reading.ts'
+import type { KeyOptions, Reading } from './reading.ts'
 
 export interface TrashDeps {
   operations: Operations
@@ -24,6 +25,9 @@ export interface TrashDeps {
   online: () => Online | undefined
 }
 
+type Options<Name extends keyof typeof pinOperations> = OptionsOf<(typeof pinOperations)[Name]> & KeyOptions
+
+/** For a caller with an access key, the trash has no folders, and unpinning releases no custody. */
 export function peerTrash({
   operations,
   reading,
@@ -32,27 +36,28 @@ export function peerTrash({
 }: TrashDeps): Pick<Peer, 'pinRemove' | 'pinList' | 'pinRestore'> {
   const folders = () => (online()?.components.members.standing === 'member' ? online()?.folders?.ended : undefined)
   return {
-    pinRemove: (ref, { now, force, ...options } = {}) =>
+    pinRemove: (ref, { now, force, ...options }: Options<'pinRemove'> = {}) =>
       reading.run(ref, 'pin rm', options, async (content, resolved, signal) => {
         const cid = await rootOf(content, resolved, signal)
         const components = online()?.components
         if (!force && components) await requireUnnamed(components, cid, { signal })
-        return await unpinContent(pinning(), cid, { now, signal })
+        return await unpinContent(pinning(), cid, { now, isAutomatic: options.isByKey === true, signal })
       }),
-    pinList: ({ removed, partial, ...options } = {}) =>
+    pinList: ({ removed, partial, ...options }: Options<'pinList'> = {}) =>
       operations.stream(options, async function* (signal) {
         const endings = (removed && (await folders()?.list({ signal }))) || []
         const ended = acceptPartial(endings)
-        for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
+        if (!options.isByKey)
+          for (const one of ended) yield { ...asPin(one), expires: timeOf(one.atMs + restorableMs(one)) }
         const states = new Set(ended.flatMap(({ states }) => states))
         const gaps: unknown[] = endings instanceof Inconclusive ? [endings.error] : []
         const pins = untilGap(listPins(pinning(), { removed, signal }), (gap) => gaps.push(gap))
         for await (const pin of pins) if (!states.has(pin.cid)) yield pin
         if (gaps.length > 0 && !partial) throw gaps.at(-1)
       }),
-    pinRestore: (ref, options = {}) =>
+    pinRestore: (ref, options: Options<'pinRestore'> = {}) =>
       operations.run(options, async (signal) => {
-        const trash = folders()
+        const trash = options.isByKey ? undefined : folders()
         const ended = folderMeant(acceptPartial(await trash?.list({ signal })) ?? [], ref)
         if (!trash || !ended)
           return await reading.run(ref, 'pin restore', { ...options, signal }, async (content, resolved) =>

@@ -1,0 +1,73 @@
+// The operations and arguments that the remote API offers. Everything else is refused, so a new operation or option
+// stays local until it is listed here.
+import { listOperations, type NamedOperation, type Operation, positional } from '../../../api/operation.ts'
+import { operations } from '../../../api/operations.ts'
+import { bytes, type Fields } from '../../../api/schema.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import type { KeyOptions } from '../../../peer/operations/reading.ts'
+
+const keeping = ['copies', 'wait', 'expiresMs']
+const writing = ['w', 'strict', 'ifVersion']
+
+/** The allowed arguments of each route. An argument that can be the request body is allowed only as that. */
+const allowed: Readonly<Record<string, readonly string[]>> = {
+  add: [...keeping, 'offload', 'profile', 'pin', 'label', 'onlyHash'],
+  cat: ['ref', 'offset', 'length'],
+  ls: ['ref', 'recursive'],
+  stat: ['ref'],
+  find: ['ref'],
+  export: ['ref'],
+  import: ['pin'],
+  'dag/put': [...keeping, 'offload', 'label'],
+  'dag/get': ['ref'],
+  'pin/add': ['ref', ...keeping],
+  'pin/rm': ['ref', 'force'],
+  'pin/restore': ['ref'],
+  'pin/ls': ['partial', 'removed'],
+  status: ['ref'],
+  'name/get': ['name', 'r', 'strict'],
+  'name/set': ['name', 'value', ...writing, 'merge'],
+  'name/rm': ['name', ...writing],
+  'name/ls': ['prefix', 'r', 'partial'],
+  'name/watch': ['prefix', 'initial'],
+  'name/history': ['name', 'r'],
+  'name/policies': [],
+  'name/resolve': ['name'],
+}
+
+export const remoteRoutes: readonly NamedOperation[] = listOperations(operations).filter(({ operation }) =>
+  Object.hasOwn(allowed, operation.path),
+)
+
+/** A route with only its allowed arguments, for the OpenAPI document. */
+export function narrowed({ name, operation }: NamedOperation): NamedOperation {
+  const { path, body } = operation
+  const options = Object.entries(operation.options as Fields).filter(([option]) => allowed[path]!.includes(option))
+  const first = body === undefined ? operation.positional : positional({ [body]: bytes('the request body') })
+
+  return { name, operation: { ...operation, positional: first, options: Object.fromEntries(options) } }
+}
+
+/** The arguments with which an operation runs for an access key. Throws ACCESS_DENIED. */
+export function argumentsForKey(
+  { path, body, allows }: Operation,
+  args: Record<string, unknown>,
+  { isReadOnly }: { isReadOnly: boolean },
+): Record<string, unknown> & KeyOptions {
+  if (isReadOnly && allows !== 'read') throw new NodeError('ACCESS_DENIED', 'this access key is read-only')
+  if (path === 'status' && args.ref === undefined) throw notOffered("'status' without the REF of a pin")
+
+  for (const [name, value] of Object.entries(args)) {
+    const isBody = name === body && typeof value !== 'string'
+    if (!isBody && !allowed[path]!.includes(name)) throw notOffered(`the argument '${name}' of '${path}'`)
+  }
+
+  return { ...args, isByKey: true }
+}
+
+export function notOffered(what: string): NodeError {
+  return new NodeError(
+    'ACCESS_DENIED',
+    `the remote API does not offer ${what}; /api/v1/openapi.json lists what it does`,
+  )
+}

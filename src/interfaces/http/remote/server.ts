@@ -1,0 +1,95 @@
+// The listener of the setting `api.remote`, for applications on other machines and for load balancers. Probes are open
+// to anybody. Metrics and the operations of allowlist.ts need an access key that was created with `--api`.
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import * as commands from '../../../advice/commands.ts'
+import { systemClock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import { NodeError } from '../../../peer/home/errors.ts'
+import { version } from '../../../peer/home/version.ts'
+import type { Caller } from '../../../peer/kubo/deps.ts'
+import type { LocalPeer } from '../../../peer/operations/local-peer.ts'
+import { serveOperations } from '../answers.ts'
+import { type Exposed, openExposed } from '../exposed.ts'
+import { httpLimits } from '../limits.ts'
+import { noSchemas } from '../listen.ts'
+import { Logins } from '../logins.ts'
+import { serveMetrics } from '../metrics.ts'
+import { openApi } from '../openapi.ts'
+import { sendError } from '../replies.ts'
+import { argumentsForKey, narrowed, notOffered, remoteRoutes } from './allowlist.ts'
+
+const probes = new Set<string | undefined>(['/health', '/ready'])
+
+/** The silence after which TCP checks that the client of a watch is still there. */
+const watchKeepAliveMs = 60_000
+
+/** Throws CONFIG_INVALID and API_FAILED. */
+export async function openRemoteApi(
+  peer: LocalPeer,
+  { address, log }: { address: string; log: Log },
+): Promise<Exposed> {
+  const app = Fastify({ bodyLimit: httpLimits.apiBodyBytesMax, schemaController: noSchemas })
+  app.addContentTypeParser('application/octet-stream', (_request, payload, done) => done(null, payload))
+  app.setErrorHandler(sendError)
+  app.setNotFoundHandler((request, reply) => sendError(notOffered('this route'), request, reply))
+  const callers = guard(app, peer)
+
+  app.get('/health', async () => ({ ok: true }))
+  serveMetrics(app, peer)
+
+  const description = 'The remote API of a cluster. The bearer token is the secret of an access key.'
+  const described = { routes: remoteRoutes.map(narrowed), url: '/', description }
+  app.get('/api/v1/openapi.json', async () => openApi(version, described))
+
+  serveOperations(
+    app,
+    () => peer,
+    remoteRoutes,
+    (request, operation, args) => {
+      // A watch may be silent for longer than the listener lets a connection idle.
+      if (operation.gives === 'watch') request.socket.setTimeout(0).setKeepAlive(true, watchKeepAliveMs)
+
+      return argumentsForKey(operation, args, callers.get(request)!)
+    },
+  )
+  await app.ready()
+
+  const naming = { what: 'the remote API', flag: commands.config('api.remote') }
+  return await openExposed(app.routing, { address, ...naming, settings: peer.settings, clock: systemClock, log })
+}
+
+/** Authenticates every request but the probes, and returns where it records the callers. */
+function guard(app: FastifyInstance, peer: LocalPeer): WeakMap<FastifyRequest, Caller> {
+  const logins = new Logins(peer.rpc.deps, undefined)
+  const callers = new WeakMap<FastifyRequest, Caller>()
+
+  const callerOf = async (request: FastifyRequest, reply: FastifyReply): Promise<Caller> => {
+    const caller = await logins.callerOf(request.raw, reply.raw)
+    if (caller.isApi) return caller
+
+    throw new NodeError('ACCESS_DENIED', `the remote API needs a key from '${commands.keyCreateForApi('NAME')}'`)
+  }
+
+  app.addHook('onRequest', async (request, reply) => {
+    if (probes.has(request.routeOptions.url)) return
+    await callerOf(request, reply)
+
+    // Turn off nginx's buffering, which would delay watches and progress.
+    reply.raw.setHeader('x-accel-buffering', 'no')
+    if (request.headers.expect?.toLowerCase() === '100-continue') reply.raw.writeContinue()
+  })
+
+  // Check again once the arguments have arrived: this machine may have left the key's cluster meanwhile.
+  app.addHook('preHandler', async (request, reply) => {
+    if (probes.has(request.routeOptions.url)) return
+
+    const caller = await callerOf(request, reply)
+    if (request.socket.destroyed) throw new NodeError('CLIENT_GONE', 'the caller went away')
+    callers.set(request, caller)
+
+    const revocation = peer.keys.onRevoked(caller.keyId!, () => reply.raw.destroy())
+    reply.raw.once('close', () => revocation[Symbol.dispose]())
+  })
+
+  return callers
+}
