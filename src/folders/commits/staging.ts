@@ -95,7 +95,8 @@ export class Staging extends WakeableWorker implements Disposable {
   readonly name = 'keeping recent commits'
   readonly #deps: StagingDeps
   readonly #staged = new Set<Staged>()
-  readonly #stopWatching: () => void
+  /** Ends the watch of a folder's register. Only members with staged manifests watch, since each is sent every commit. */
+  readonly #watches = new Map<string, () => void>()
   #comingBytes = 0
   #room: { id: string; bytes: number; untilMs: number } | undefined
 
@@ -112,13 +113,30 @@ export class Staging extends WakeableWorker implements Disposable {
         contentBytes: Number(contentBytes),
       })
     }
-    this.#stopWatching = deps.records.watch(registerPrefix, (found) =>
-      this.#noteCommitted((manifest) => mentions(deps, found, manifest)),
-    )
+    for (const { id } of this.#staged) this.#watch(id)
   }
 
   [Symbol.dispose](): void {
-    this.#stopWatching()
+    for (const stop of this.#watches.values()) stop()
+  }
+
+  #watch(id: string): void {
+    if (this.#watches.has(id)) return
+
+    const stop = this.#deps.records.watch(registerPrefix + id, (found) =>
+      this.#noteCommitted((manifest) => mentions(this.#deps, found, manifest)),
+    )
+    this.#watches.set(id, stop)
+  }
+
+  #endUnusedWatches(): void {
+    const used = new Set(this.#staged.values().map(({ id }) => id))
+
+    for (const [id, stop] of this.#watches) {
+      if (used.has(id)) continue
+      stop()
+      this.#watches.delete(id)
+    }
   }
 
   status(): string {
@@ -190,6 +208,7 @@ export class Staging extends WakeableWorker implements Disposable {
     const keepOne = async (root: CID, at: number): Promise<void> => {
       const staged = { id, manifest: root, atMs, sinceMs, contentBytes: at === 0 ? contentBytes : 0 }
       await store.pins.keep(nameOf(staged), root, { writer })
+      this.#watch(id)
       if (this.#staged.add(staged).size === 1) this.wake()
     }
     await Promise.all(manifests.map(keepOne))
@@ -206,6 +225,9 @@ export class Staging extends WakeableWorker implements Disposable {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { clock, log } = this.#deps
+    // Before the sweep, so that a watch outlasts a short pause between commits.
+    this.#endUnusedWatches()
+
     const { firstMs, mostMs } = commitTimes.sweep
     const ageOf = ({ atMs }: Staged): number => Math.abs(clock.nowMs() - atMs)
     const due = [...this.#staged].filter((staged) => ageOf(staged) >= firstMs / 2)
