@@ -24,9 +24,9 @@ const encoding = <T>(shape: Shape<T>): Message<T> =>
   message(shape, { bytesMax: bucketLimits.documentBytesMax, refuse: invalid })
 const time = count('time')
 const key = text('key', bucketLimits.keyBytesMax)
-const mode = word('mode', ['GOVERNANCE', 'COMPLIANCE'])
+export const mode = word('mode', ['GOVERNANCE', 'COMPLIANCE'])
 
-const tags = flat(
+export const tags = flat(
   'tags',
   { name: text('name', bucketLimits.tagNameCharactersMax), value: text('value', bucketLimits.tagValueCharactersMax) },
   bucketLimits.tagsMax,

@@ -3,6 +3,7 @@
 // docs/internals/formats.md has its layout.
 
 import { sameBytes } from '../../base/bytes.ts'
+import { sha256Text } from '../../core/block.ts'
 import type { DirectoriesDeps } from '../map/directories.ts'
 import type { Author } from '../map/edits.ts'
 import { addEntry, endEntries, purge } from '../map/entries.ts'
@@ -76,6 +77,17 @@ const noSettings: BucketSettings = { versioning: undefined, hasLock: false, defa
 
 export async function settingsOf(nodes: Nodes, { bucket }: State): Promise<BucketSettings> {
   return decoded(settingsRecords, await noteIn(nodes, bucket, 'settings')) ?? noSettings
+}
+
+/** A hash that is equal for states with the same settings and documents. */
+export async function configurationOf(nodes: Nodes, state: State): Promise<string> {
+  const parts = [JSON.stringify(await settingsOf(nodes, state))]
+
+  for (const name of ['cors', 'lifecycle', 'tagging']) {
+    const row = await nodes.row(state.bucket?.names, name)
+    parts.push(`${row?.below?.names}`)
+  }
+  return sha256Text(parts.join(' '), 'hex')
 }
 
 export function settingsPuts(settings: BucketSettings): BucketPut[] {

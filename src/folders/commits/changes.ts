@@ -17,7 +17,12 @@ export interface Change {
   content: { cid: CID; sizeBytes: number; block?: Block | undefined } | undefined
   /** Returns the puts for this state. May be called again with a later state. An exception rejects only this change. */
   decide(state: State): Promise<DraftPut[]>
+  /** Set for another member's write, which may be committed only in this era of the register. */
+  forwarded?: { ticket: Uint8Array; era: number } | undefined
 }
+
+/** The refusal of a forwarded write. Unlike other errors, it guarantees that the write never takes effect. */
+export class DeclinedWrite extends Error {}
 
 export type Staged = Listed & { stagers: PeerId[] }
 
@@ -33,16 +38,18 @@ export interface PendingChange {
   isOutvoted?: boolean
 }
 
-export async function decideAll(batch: readonly PendingChange[], base: State): Promise<DraftPut[]> {
+export async function decideAll(batch: readonly PendingChange[], base: State, era: number): Promise<DraftPut[]> {
   const puts: DraftPut[] = []
   for (const one of batch) {
     Object.assign(one, { refusal: undefined, isIdle: true })
+    const { forwarded } = one.change
     try {
+      if (forwarded && forwarded.era !== era) throw new DeclinedWrite()
       const own = await one.change.decide(base)
       puts.push(...own)
       one.isIdle = own.length === 0
     } catch (error) {
-      one.refusal = { error }
+      one.refusal = { error: forwarded ? new DeclinedWrite() : error }
     }
   }
   return puts

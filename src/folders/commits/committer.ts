@@ -28,6 +28,7 @@ import { commitLimits, commitTimes } from './limits.ts'
 import { type Majority, majorityFor } from './majority.ts'
 import { MinorityReads } from './minority-reads.ts'
 import { OrderedView, type OrderedViewDeps, unavailable } from './ordered-view.ts'
+import { Preference } from './preference.ts'
 import {
   type Commit,
   manifestsIn,
@@ -45,6 +46,7 @@ import { nodesSince, type StagersDeps, stageOnMajority } from './stagers.ts'
 export interface CommitterDeps extends OrderedViewDeps, Omit<StagersDeps, 'records'> {
   /** Called when manifests are staged, so that `settle` gets scheduled. */
   onStaged: () => void
+  isDownloadLimited: () => boolean
 }
 
 /** A draft whose blocks may still be in memory. The folder's state cannot change until `store` is called. */
@@ -53,6 +55,7 @@ type Drafted = Draft & { unflushed: BlockWriter; store: () => Promise<unknown> }
 export class Committer {
   readonly view: OrderedView
   readonly reads: MinorityReads
+  readonly preference: Preference
   readonly #deps: CommitterDeps
   readonly #folder: OpenFolder
   /** Serializes writes to the register. */
@@ -72,7 +75,10 @@ export class Committer {
   constructor(deps: CommitterDeps, folder: OpenFolder) {
     this.#deps = deps
     this.#folder = folder
-    this.view = new OrderedView(deps, folder)
+    this.preference = new Preference(deps)
+    this.view = new OrderedView(deps, folder, (register) => {
+      this.preference.register = register
+    })
     this.reads = new MinorityReads(deps, folder, this.view)
   }
 
@@ -98,6 +104,48 @@ export class Committer {
     const { wanted, staging } = this.#majority()
     if (staging < wanted) await this.#untilProven(state, signal)
     return state
+  }
+
+  /** False also if a commit must wait for the groups, which takes longer than a forwarded write may. */
+  get mayForward(): boolean {
+    const { isUsed, forwarding } = this.preference
+    if (!isUsed || forwarding >= commitLimits.forwardedMax || this.#deps.isUploadLimited()) return false
+
+    const { wanted, staging } = this.#majority()
+    return staging >= wanted
+  }
+
+  /** Forwarded content would bypass a bandwidth limit. */
+  get takesForwarded(): boolean {
+    return !this.#deps.isDownloadLimited()
+  }
+
+  /**
+   * Ensures that no write that was forwarded in `era` can be committed any more. Returns the register, whose commits
+   * the folder's state then includes. Throws QUORUM_UNAVAILABLE.
+   */
+  endEra(era: number): Promise<Register> {
+    const { clock, random, stopped } = this.#deps
+
+    const end = async (signal: AbortSignal): Promise<Register> => {
+      for (;;) {
+        const { register, version } = await readRegister(this.#deps, this.view.id, { signal })
+        if (register.era > era) return register
+
+        const next = { ...register, era: era + 1, preferred: this.preference.next(register, []) }
+        if (await this.#write({ register: next, version }, { signal })) return next
+        await sleep(clock, random.unit() * commitTimes.contentionMs, signal)
+      }
+    }
+
+    const endAndMerge = async (signal: AbortSignal): Promise<Register> => {
+      const register = await this.#turns.run(() => end(signal))
+      await this.view.sync(signal)
+      return register
+    }
+    return withDeadline(clock, commitTimes.deadlineMs, 'withdrawing a write', endAndMerge, { signal: stopped }).catch(
+      unavailable,
+    )
   }
 
   /** Removes manifests from the register once the groups have their blocks. Returns true if it must be called again. */
@@ -170,7 +218,7 @@ export class Committer {
       const read = known ?? (await this.#withRoom(signal))
       if (attempt === 0) batch.push(...this.#nextBatch())
       this.#folder.requireRunning()
-      const draft = await this.#draft(batch, writer, signal)
+      const draft = await this.#draft(batch, read.register, writer, signal)
       const accepted = batch.filter(({ refusal }) => !refusal)
       // A refused or empty change has no compare-and-set to confirm the cached register, so retry with a fresh read.
       if (known && (draft.state === draft.base || batch.some(({ isIdle }) => isIdle))) {
@@ -196,11 +244,16 @@ export class Committer {
    * Applies a batch to a draft. A plain folder's draft is stored later, with its content and manifest, while other
    * members stage it. A private folder's draft is stored at once, because sealing reads from the store.
    */
-  async #draft(batch: readonly PendingChange[], unflushed: BlockWriter, signal: AbortSignal): Promise<Drafted> {
+  async #draft(
+    batch: readonly PendingChange[],
+    { era }: Register,
+    unflushed: BlockWriter,
+    signal: AbortSignal,
+  ): Promise<Drafted> {
     const { state, replication } = this.#folder
     const [made, released] = [Promise.withResolvers<Draft>(), Promise.withResolvers<void>()]
     const decide = async (base: State): Promise<DraftPut[]> => {
-      const puts = await decideAll(batch, base)
+      const puts = await decideAll(batch, base, era)
       for (const { change, refusal } of batch)
         if (change.content?.block && !refusal) await unflushed.put(change.content.block)
       return puts
@@ -284,6 +337,7 @@ export class Committer {
       ...{ writer: draft.writer, count: draft.state.vector.get(draft.writer)!, state: own.last },
       ...{ base: draft.base.vector, era: read.register.era, keys: changes.map(({ change }) => change.key) },
       manifests: staged.flatMap(({ manifests }) => manifests),
+      tickets: changes.flatMap(({ change, isIdle }) => (change.forwarded && !isIdle ? [change.forwarded.ticket] : [])),
     }
     const adopt = lazy(async () => {
       this.#durable = draft.state
@@ -326,7 +380,8 @@ export class Committer {
     const { id, name } = this.#folder.options
     for (let read = first; mayFollow(read.register, commit); ) {
       const register = withCommit(withoutSettled(read.register, this.#settled), commit)
-      const named = { ...register, name: isPrivateId(id) ? undefined : name }
+      const preferred = this.preference.next(read.register, commit.tickets)
+      const named = { ...register, preferred, name: isPrivateId(id) ? undefined : name }
       const written = await this.#write({ ...read, register: named }, options)
       this.#written =
         written && read === first
@@ -345,6 +400,7 @@ export class Committer {
     })
     if (!written) return undefined
     this.#last = next.register
+    this.preference.register = next.register
     this.#deps.staging.noteListed(next.register)
     this.#deps.onStaged()
     return written

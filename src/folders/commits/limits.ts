@@ -27,6 +27,17 @@ export const commitLimits = {
   recentMax: 4,
   /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
+  /** In a smaller cluster every member takes part in every commit anyway, so forwarding would only add round trips. */
+  forwardingMembersMin: 4,
+  /** Writes that a member forwards at a time. More of them share a commit of its own, which costs less. */
+  forwardedMax: 32,
+  /** Members to which a write is offered: the preferred one, and one that has just replaced it. */
+  offersMax: 2,
+  /** After this many writes in a row through one member, that member becomes the preferred one. */
+  handOverWrites: 16,
+  /** How many forwarded writes the register remembers, and the size of their random IDs. */
+  ticketsMax: 64,
+  ticketBytes: 8,
   /** The largest object that counts as a backup program's lock file. A lock file of restic has about 150 bytes. */
   lockBytesMax: 1_024,
   /** With this much free space, the last measurement is reused: so much is unlikely to be used up within `roomMs`. */
@@ -40,11 +51,13 @@ export const commitLimits = {
 export const commitTimes = {
   /** The timeout of a read, and of staging apart from the transfer time. A commit may take a multiple of it. */
   deadlineMs: 20_000,
-  /** If a member has not answered a staging request by then, another member is asked as well. */
+  /** If a member has not answered a staging request or the offer of a write by then, another member is asked. */
   hedgeMs: 2_000,
   /** How long a write waits for a second copy on a non-voter: `leastMs` plus the transfer time, up to `mostMs`. */
   secondCopy: { leastMs: 1_000, mostMs: 5_000 },
-  /** How long a non-voter is skipped after it was too slow to take a second copy. */
+  /** How long the preferred member may take to commit a forwarded write. */
+  forwardMs: 10_000,
+  /** How long a member is skipped after it was too slow to take a second copy, or did not take a forwarded write. */
   slowMs: 10_000,
   /** How long a read without a majority may take to merge the last commits. */
   minorityMergeMs: 5_000,

@@ -30,6 +30,7 @@ export interface OrderedViewDeps extends RegisterDeps {
 export class OrderedView {
   readonly #deps: OrderedViewDeps
   readonly #folder: OpenFolder
+  readonly #onRead: (register: Register) => void
   /**
    * Lost commits, by the CID of their state. Each maps to the same writer's last commit that could still be recovered,
    * if any.
@@ -41,7 +42,8 @@ export class OrderedView {
   /** Resolves when this machine's own commit in progress is part of its state, or has failed. */
   committing: Promise<unknown> | undefined
 
-  constructor(deps: OrderedViewDeps, folder: OpenFolder) {
+  constructor(deps: OrderedViewDeps, folder: OpenFolder, onRead: (register: Register) => void) {
+    this.#onRead = onRead
     this.#deps = deps
     this.#folder = folder
   }
@@ -78,6 +80,7 @@ export class OrderedView {
       readRegister(this.#deps, this.id, { signal }),
       this.#deps.requireCurrent(this.#folder, signal),
     ])
+    this.#onRead(read.register)
     await this.catchUp(read.register, signal)
     return this.withoutLost(read)
   }

@@ -1,9 +1,23 @@
 // The register: the linearizable record that orders the commits of a folder. It names the last commit of each writer,
 // and the staged manifests, whose blocks members keep until the folder's groups have them. Commits that touch different
 // keys need no order, since states merge. Pure.
+import { sameBytes } from '../../base/bytes.ts'
 import { sha256 } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
-import { bytes, cid, count, list, map, maybe, message, row, type TypeOf, text } from '../../core/shapes.ts'
+import {
+  bytes,
+  cid,
+  count,
+  exactBytes,
+  list,
+  map,
+  maybe,
+  message,
+  peerId,
+  row,
+  type TypeOf,
+  text,
+} from '../../core/shapes.ts'
 import { FoldersError } from '../errors.ts'
 import { hasSeen } from '../map/entries.ts'
 import type { Vector } from '../map/types.ts'
@@ -25,12 +39,20 @@ const position = row('writer', {
 })
 export type Position = TypeOf<typeof position>
 
+/** The random ID of a forwarded write. */
+export const ticket = exactBytes('ticket', commitLimits.ticketBytes)
+
 const register = map('register', {
   /** The folder's name. Absent for a private folder. */
   name: maybe(text('name', limits.recordKeyBytesMax)),
-  /** A counter that grows when a commit drops writers from the list. Commits based on an earlier era must retry. */
+  /**
+   * A counter that grows when a commit drops writers from the list, or a forwarded write is withdrawn. Commits based on
+   * an earlier era must retry.
+   */
   era: count('era'),
   writers: list('list of writers', position, limits.membersMax),
+  /** The member to which writes are forwarded, and the latest such writes. A member before 0.6.0 drops this field. */
+  preferred: maybe(row('member', { peer: peerId, tickets: list('list of tickets', ticket, commitLimits.ticketsMax) })),
 })
 export type Register = TypeOf<typeof register>
 
@@ -38,7 +60,7 @@ export const registers = message(register, {
   bytesMax: limits.recordValueBytesMax,
   refuse: (what) => new FoldersError('FOLDER_INVALID', `the record of a folder's commits has ${what}`),
 })
-export const emptyRegister: Register = { name: undefined, era: 0, writers: [] }
+export const emptyRegister: Register = { name: undefined, era: 0, writers: [], preferred: undefined }
 export const registerPrefix = 'commit/'
 
 export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
@@ -48,6 +70,7 @@ export interface Commit extends Pick<Position, 'writer' | 'count' | 'state'> {
   era: number
   keys: readonly string[]
   manifests: readonly Position['state'][]
+  tickets: readonly Uint8Array[]
 }
 
 /** A pseudo-key for the bucket's settings, on which every commit depends. No object has this key. */
@@ -93,7 +116,19 @@ export function joinRegisters(a: Register, b: Register): Register {
     !a.writers.some(({ writer, count }) => writer === one.writer && count >= one.count)
   const ahead = b.writers.filter(isAhead)
   const kept = a.writers.filter(({ writer }) => !ahead.some((one) => one.writer === writer))
-  return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept] }
+  return { ...a, era: Math.max(a.era, b.era), writers: [...ahead, ...kept], preferred: undefined }
+}
+
+/** Whether a forwarded write has been committed. `earlier` is a ticket that was listed before the write was sent. */
+export function outcomeOf(
+  { preferred }: Register,
+  own: Uint8Array,
+  earlier: Uint8Array,
+): 'applied' | 'dropped' | 'unknown' {
+  const isListed = (ticket: Uint8Array): boolean => preferred?.tickets.some((one) => sameBytes(one, ticket)) === true
+
+  if (isListed(own)) return 'applied'
+  return isListed(earlier) ? 'dropped' : 'unknown'
 }
 
 /** A writer's earlier commits that are still staged, oldest first. The last block of each `manifest` is that commit's state. */

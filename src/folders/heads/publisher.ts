@@ -16,6 +16,7 @@ import { writerPrefix } from '../map/entries.ts'
 import type { FolderRecords, Head } from '../registry/records.ts'
 import type { Pushes } from '../replication/pushes.ts'
 import type { SharedState } from '../state/state.ts'
+import { editsIn } from '../state/writers.ts'
 import type { FolderDisk } from '../types.ts'
 
 interface Deps {
@@ -172,7 +173,7 @@ export class HeadPublisher extends WakeableWorker {
       if (waitMs > 0) return { next: 'later', delayMs: Math.min(waitMs, pollMs) }
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
-      const head = { root, machine, atMs, files, bytes, why, trouble, ...replica }
+      const head = { root, machine, atMs, files, bytes, why, trouble, edits: editsIn(state.state.vector), ...replica }
       await records.publishHead(options.id, { peer: membership.self, ...head }, { signal })
       this.#published = now
       this.#publishedFacts = facts

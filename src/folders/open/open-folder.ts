@@ -43,6 +43,7 @@ import { Retention, type RetentionDeps } from '../versions/retention.ts'
 import { Arrival, untilListed } from './arrival.ts'
 import { Completeness } from './completeness.ts'
 import { noDisk, pausedDisk } from './idle-disks.ts'
+import { Lag } from './lag.ts'
 import { selectionKeeper } from './selection-keeper.ts'
 
 export type BeforeSnapshot = (folder: OpenFolder, signal: AbortSignal) => Promise<FindingInfo[]>
@@ -85,6 +86,7 @@ export class OpenFolder implements AsyncDisposable {
   readonly completeness: Completeness
   readonly writers: Writers
   readonly replication: FolderReplication
+  readonly lag: Lag
   /** Snapshots and mass changes. */
   readonly kept: SnapshotParts
   /**
@@ -127,6 +129,7 @@ export class OpenFolder implements AsyncDisposable {
     this.state.onChange(() => this.activity?.note())
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
+    this.lag = this.#scope.use(new Lag(deps, this.state, this.replication.set))
     this.kept = this.#scope.use(new SnapshotParts(deps, this))
     this.#publisher = this.#scope.use(new HeadPublisher(deps, this))
   }
@@ -205,6 +208,11 @@ export class OpenFolder implements AsyncDisposable {
     return this.replication.pushes.delaysGroups
   }
 
+  /** False if something shows each change at once: a directory, offline files, or a mount, which uses `onClose`. */
+  get mayLag(): boolean {
+    return this.disk === noDisk && this.#closeListeners.size === 0
+  }
+
   get self(): PeerId {
     return this.#deps.membership.self
   }
@@ -237,6 +245,7 @@ export class OpenFolder implements AsyncDisposable {
       this.#scope.defer(
         this.#deps.records.onHead(id, (peer, head) => {
           this.activity?.note()
+          if (head) this.lag.noteHead(head)
           this.#subscriber.recordHead(peer, head)
         }),
       )
@@ -273,6 +282,8 @@ export class OpenFolder implements AsyncDisposable {
   async catchUp(signal: AbortSignal): Promise<void> {
     const { path, isPaused, isView, id } = this.options
     if (isPaused || path !== undefined || this.access === 'none') return
+    await this.lag.end(signal)
+
     // A view first merges the state that was kept when the folder was closed here. If this machine was the last to
     // close the folder, it may have the only copy of that state.
     const closed = isView ? keptState(this.#deps.store.pins, id) : undefined
@@ -384,7 +395,9 @@ export class OpenFolder implements AsyncDisposable {
     )
     const firstScan = this.completeness.isFirstScan ? [this.completeness] : []
     const active = isPaused ? [] : [...firstScan, ...this.replication.workers, ...this.kept.workers, ...repairing]
-    runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, [this.#subscriber, this.#publisher, ...active])
+    const workers = [this.#subscriber, this.#publisher, ...active]
+    const paced = this.disk === noDisk ? workers.map((worker) => this.lag.pacing(worker)) : workers
+    runWorkers(this.#scope, { ...this.#deps, activity: this.activity }, paced)
     if (!isPaused)
       runWorkers(this.#scope, { ...this.#deps, activity: path === undefined ? this.activity : diskActivity }, ofDisk)
   }

@@ -54,6 +54,8 @@ const unknown =
 
 export async function statusOfFolder(folder: OpenFolder, options: Abortable = {}): Promise<FolderStatus> {
   const { state, disk, options: opened, self } = folder
+  await folder.lag.end(options.signal)
+
   const mayBeWithheld = ({ peer, root, acceptsPushes }: Head): boolean =>
     acceptsPushes !== undefined && !root.equals(state.cid) && !folder.isAway(peer)
   if (folder.others.some(mayBeWithheld)) await folder.replication.requestCheckpoint(options)

@@ -56,6 +56,7 @@ const headShape = map('head', {
   /** The machine has shared the folder, and its state does not have all files of the directory yet. */
   isFirstScan: maybe(flag),
   acceptsPushes: maybe(flag),
+  edits: maybe(count('number of edits')),
   // The remaining fields are set only for private folders.
   grouped: maybe(cid('CID')),
   sequence: maybe(count('sequence number')),
@@ -114,6 +115,8 @@ export interface Head {
    * the folder open, the others must not delay their heads.
    */
   acceptsPushes?: boolean | undefined
+  /** The `editsIn` the state. Absent before potluck 0.6.0. */
+  edits?: number | undefined
   /**
    * Private folders only: the machine's last state that is completely in groups. Other machines merge this state
    * instead of `root`, and merge nothing if it is null.

@@ -39,6 +39,12 @@ export function isCommit({ writer }: Dot): boolean {
   return /~[\w-]{8}(=[\w-]{6})?s(-\d+)?$/.test(writer)
 }
 
+/** How many changes other than commits a state has seen. */
+export function editsIn(vector: Vector): number {
+  const sum = vector.entries().reduce((sum, [writer, count]) => (isCommit({ writer, count }) ? sum : sum + count), 0)
+  return Math.min(sum, Number.MAX_SAFE_INTEGER)
+}
+
 /** True if the dot belongs to a restore, or to another change that came from neither a directory nor a commit. */
 export function isRestore({ writer }: Dot): boolean {
   // The second test excludes a disk's writer ID whose random part happens to end in `r`.

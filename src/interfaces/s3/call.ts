@@ -29,7 +29,8 @@ export interface CallParts {
   clock: Clock
   /** The body as it was sent. */
   wire: AsyncIterable<Buffer>
-  response: ServerResponse
+  /** Absent for a request that another member has relayed. */
+  response?: ServerResponse
   request: S3Request
   caller: Caller
   signal: AbortSignal
@@ -61,7 +62,7 @@ export class S3Call {
     // stale, so it must not supply the source of a copy.
     const isRead = use === 'read' && ['GET', 'HEAD'].includes(this.request.method)
     const mark = (consistency: string): void =>
-      void this.#parts.response.setHeader('x-potluck-consistency', consistency)
+      void this.#parts.response?.setHeader('x-potluck-consistency', consistency)
     return this.served.buckets.open(this.grant, name, use, {
       signal: this.signal,
       onMinorityRead: isRead ? mark : undefined,
@@ -78,6 +79,8 @@ export class S3Call {
    */
   keepAlive(): Disposable {
     const { response } = this.#parts
+    if (!response) return new DisposableStack()
+
     const tick = (): void => {
       if (response.headersSent) response.write(' ')
       else response.writeHead(200, { 'content-type': 'application/xml' }).write(xmlDeclaration)
@@ -114,16 +117,16 @@ export async function sendReply(response: ServerResponse, reply: Reply, signal: 
   response.end()
 }
 
-export function sendError(
-  response: ServerResponse,
-  { status, headers, code, message }: S3Error,
-  requestId: string,
-): void {
+export function errorReply({ status, headers, code, message }: S3Error, requestId: string): Reply {
+  const xml = element('Error', fields({ Code: code, Message: message, RequestId: requestId }))
+  return { status, headers: { ...headers, 'x-amz-request-id': requestId }, xml }
+}
+
+export function sendError(response: ServerResponse, reply: Reply): void {
   // Once an object's bytes are being sent, the only way to report an error is to break the connection. A reply that
   // `keepAlive` has begun can still carry the error in its body, and is the only kind with chunked encoding.
   if (response.headersSent && !response.chunkedEncoding) return void response.destroy()
-  const xml = element('Error', fields({ Code: code, Message: message, RequestId: requestId }))
-  sendDocument(response, { status, headers: { ...headers, 'x-amz-request-id': requestId }, xml })
+  sendDocument(response, reply)
 }
 
 function sendDocument(response: ServerResponse, reply: Reply): void {

@@ -1,7 +1,7 @@
-// ListMultipartUploads and ListParts. Uploads are not replicated, so these show only those that were created on this member.
+// ListMultipartUploads, which asks all members that store uploads, and ListParts, which runs on the upload's host.
 
 import type { Page } from '../../peer/buckets/objects.ts'
-import type { Upload } from '../../peer/buckets/uploads.ts'
+import type { ListedUpload } from '../../peer/buckets/upload-hosts.ts'
 import { element } from '../http/xml.ts'
 import { etagOf } from './attributes.ts'
 import type { Reply, S3Call } from './call.ts'
@@ -19,7 +19,8 @@ export async function listUploads(call: S3Call): Promise<Reply> {
   const listing = new Listing(call.request, 'max-uploads')
   const [after, afterId] = [query.get('key-marker') ?? '', query.get('upload-id-marker') ?? '']
   const { folder } = await call.bucket('read')
-  const page = listing.limit === 0 ? emptyPage : pageOf(call.uploads.list(folder), listing, after, afterId)
+  const all = await call.served.uploadHosts.list(folder, { signal: call.signal })
+  const page = listing.limit === 0 ? emptyPage : pageOf(all, listing, after, afterId)
   const head = fields({
     Bucket: bucket,
     MaxUploads: listing.limit,
@@ -38,9 +39,14 @@ export async function listUploads(call: S3Call): Promise<Reply> {
 const compareKeys = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b))
 
 /** `all` must be sorted by upload ID, so that uploads of the same key are listed in that order. */
-function pageOf(all: Upload[], { prefix, delimiter, limit }: Listing, after: string, afterId: string): Page<Upload> {
-  const page: Page<Upload> = { items: [], prefixes: [], next: undefined }
-  let last: Page<Upload>['next']
+function pageOf(
+  all: ListedUpload[],
+  { prefix, delimiter, limit }: Listing,
+  after: string,
+  afterId: string,
+): Page<ListedUpload> {
+  const page: Page<ListedUpload> = { items: [], prefixes: [], next: undefined }
+  let last: Page<ListedUpload>['next']
   for (const upload of all.filter(({ key }) => key.startsWith(prefix)).sort((a, b) => compareKeys(a.key, b.key))) {
     const at = delimiter === '' ? -1 : upload.key.indexOf(delimiter, prefix.length)
     const name = at < 0 ? upload.key : upload.key.slice(0, at + delimiter.length)

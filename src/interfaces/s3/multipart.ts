@@ -1,5 +1,5 @@
 // Creating, filling, completing and aborting a multipart upload. An unfinished upload exists only on the member that
-// created it.
+// created it, to which the others relay these requests (relay.ts).
 import { codeOf } from '../../base/errors.ts'
 import type { Bucket, ObjectInfo } from '../../peer/buckets/objects.ts'
 import { type Upload, type UploadPart, unknownUpload } from '../../peer/buckets/uploads.ts'
@@ -25,13 +25,13 @@ import { partNumberOf } from './request.ts'
 import { commitObject, copySource, requireLength, requireLockable, writtenHeaders } from './write.ts'
 
 export async function createUpload(call: S3Call): Promise<Reply> {
-  const { request, uploads } = call
+  const { request, served, signal } = call
   if (request.headers.has('if-match') || request.headers.has('if-none-match'))
     throw notImplemented('If-Match or If-None-Match in CreateMultipartUpload')
   const note = uploadNoteOf(request, call.grant.id)
   const bucket = await call.bucket('write')
   await requireLockable(bucket, note)
-  const { id } = await uploads.create(bucket.folder, request.key, uploadNotes.encode(note))
+  const { id } = await served.uploadHosts.create(bucket.folder, request.key, uploadNotes.encode(note), { signal })
   const type = note.algorithm && (note.isComposite ? 'COMPOSITE' : 'FULL_OBJECT')
   const result = fields({ Bucket: request.bucket, Key: exactText(request.key), UploadId: id })
   return {

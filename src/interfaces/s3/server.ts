@@ -4,18 +4,20 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
+import type { Channel } from '../../core/ports.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import { Addressing } from './addressing.ts'
 import { authenticate, claimOf } from './authenticate.ts'
-import { S3Call, sendError, sendReply, wireOf } from './call.ts'
+import { errorReply, type Reply, S3Call, sendError, sendReply, wireOf } from './call.ts'
 import { Cors } from './cors.ts'
-import { s3ErrorOf } from './errors.ts'
+import { S3Error, s3ErrorOf } from './errors.ts'
 import { Form, isForm } from './form.ts'
 import { s3Limits } from './limits.ts'
-import { parseRequest } from './request.ts'
+import { answerRelayed, relayToHost } from './relay.ts'
+import { parseRequest, type S3Request } from './request.ts'
 import { operationOf } from './routes.ts'
 
 export interface S3Options {
@@ -34,7 +36,7 @@ interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
 }
 
 /** Throws CONFIG_INVALID and API_FAILED. */
-export function openS3(
+export async function openS3(
   peer: Pick<LocalPeer, 'keys' | 'served' | 'uploads' | 'settings'>,
   { address, log = silentLog, clock = systemClock }: S3Options,
 ): Promise<Exposed> {
@@ -50,14 +52,34 @@ export function openS3(
     clock,
     logins: new FailedLogins(clock),
   }
-  return openExposed((incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()), {
-    address,
-    what: 'S3',
-    flag: '--s3',
-    settings,
-    clock,
-    log,
-  })
+  const exposed = await openExposed(
+    (incoming, response) => void respond(deps, incoming, response).catch(() => response.destroy()),
+    {
+      address,
+      what: 'S3',
+      flag: '--s3',
+      settings,
+      clock,
+      log,
+    },
+  )
+
+  const serveRelayed = (channel: Channel): Promise<void> =>
+    answerRelayed(channel, clock, (request, wire) =>
+      answerAsHost(deps, request, wire, channel).catch((error: unknown) => {
+        channel.gone.throwIfAborted()
+        return failureReply(deps, request.method, error)
+      }),
+    )
+  served.uploadHosts.servers.add(serveRelayed)
+
+  return {
+    address: exposed.address,
+    async [Symbol.asyncDispose]() {
+      served.uploadHosts.servers.delete(serveRelayed)
+      await exposed[Symbol.asyncDispose]()
+    },
+  }
 }
 
 async function respond(deps: ServerDeps, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -67,16 +89,21 @@ async function respond(deps: ServerDeps, incoming: IncomingMessage, response: Se
     await answer(deps, { incoming, response, wire }, gone)
   } catch (error) {
     if (gone.signal.aborted) return
-    const failure = s3ErrorOf(error)
-    const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
-    // URLs and headers are never logged: they contain signatures.
-    if (failure === error ? failure.code === 'InternalError' : describeError(error).http === 500)
-      deps.log.warn(`an S3 ${incoming.method} request failed: ${failure.message} (request ${id})`)
-    sendError(response, failure, id)
+    sendError(response, failureReply(deps, incoming.method, error))
   }
   // Close the body's iterator, which is still open if a form was refused between two of its parts.
   await wire.return(undefined)
   if (!incoming.readableEnded) discardBody(incoming)
+}
+
+function failureReply(deps: ServerDeps, method: string | undefined, error: unknown): Reply {
+  const failure = s3ErrorOf(error)
+  const id = Buffer.from(systemRandom.bytes(8)).toString('hex')
+
+  // URLs and headers are never logged: they contain signatures.
+  if (failure === error ? failure.code === 'InternalError' : describeError(error).http === 500)
+    deps.log.warn(`an S3 ${method} request failed: ${failure.message} (request ${id})`)
+  return errorReply(failure, id)
 }
 
 async function answer(
@@ -101,8 +128,34 @@ async function answer(
     await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))
     await cors.allow(response, sent, caller.grant, signal)
     const call = new S3Call({ served, uploads, clock, wire: content, response, request, caller, signal })
-    const reply = await (form ? form.store(call, originOf(incoming)) : operationOf(request)(call))
-    await sendReply(response, reply, signal)
+    if (form) return await sendReply(response, await form.store(call, originOf(incoming)), signal)
+
+    const operation = operationOf(request)
+    const relayed = await relayToHost(call, { url: incoming.url ?? '', wire })
+    await sendReply(response, relayed ?? (await operation(call)), signal)
+  })
+}
+
+/** Answers a request about one of this member's uploads, which another member has relayed. */
+async function answerAsHost(
+  { keys, served, uploads, clock }: ServerDeps,
+  request: S3Request,
+  wire: AsyncIterable<Buffer>,
+  channel: Channel,
+): Promise<Reply> {
+  if (!request.query.has('uploadId')) throw new S3Error('InvalidRequest', 'only requests about uploads are relayed')
+
+  const claim = claimOf(request)
+  claim.checkTime(clock.nowMs())
+  const grant = await keys.byId(claim.keyId)
+  if (!grant)
+    throw new S3Error('InvalidAccessKeyId', 'the access key does not work on the member that stores this upload')
+  const caller = { grant, region: claim.region, signatures: claim.verify(grant.secret) }
+
+  using _revocation = keys.onRevoked(grant.id, () => channel.abort(new Error('the access key was revoked')))
+  return await served.run({ signal: channel.gone }, async (signal) => {
+    const call = new S3Call({ served, uploads, clock, wire, request, caller, signal })
+    return await operationOf(request)(call)
   })
 }
 

@@ -32,7 +32,7 @@ export class BucketReads {
   protected readonly nodes: Nodes
   protected readonly committer: Committer
   protected readonly signal: AbortSignal
-  /** True once the folder's state includes every commit from before this request. */
+  /** True once the folder's state has the settings of every commit from before this request. */
   protected isSynced = false
   readonly #index: ObjectIndex
   readonly #onMinorityRead: BucketOptions['onMinorityRead']
@@ -85,7 +85,7 @@ export class BucketReads {
         continue
       }
       const versions = await KeyVersions.of(this.nodes, state, one.key)
-      for await (const version of listed(versions, one.key === query.after ? afterVersion : undefined)) {
+      for await (const version of listedVersions(versions, one.key === query.after ? afterVersion : undefined)) {
         if (isFull()) return { ...page, next: last }
         page.items.push(version)
         last = { after: one.key, afterVersion: version.versionId }
@@ -131,7 +131,7 @@ export class BucketReads {
 }
 
 /** Yields a key's S3 versions, or the folder's own file versions if the bucket has never had versioning. */
-async function* listed(versions: KeyVersions, after: string | undefined): AsyncGenerator<ObjectVersion> {
+export async function* listedVersions(versions: KeyVersions, after: string | undefined): AsyncGenerator<ObjectVersion> {
   if (versions.settings.versioning) {
     for await (const one of versions.all(after)) yield { ...infoOf(one), isLatest: one.id === versions.latest?.id }
     return

@@ -12,7 +12,7 @@ import {
   unannotated,
   withDefault,
 } from '../../folders/bucket/lock-rules.ts'
-import { documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
+import { configurationOf, documentPuts, settingsOf, settingsPuts } from '../../folders/bucket/tree.ts'
 import type { Change } from '../../folders/commits/changes.ts'
 import { settingsKey } from '../../folders/commits/register.ts'
 import { FoldersError } from '../../folders/errors.ts'
@@ -20,7 +20,6 @@ import { requireOutsideRules } from '../../folders/ignore/protection.ts'
 import { fileTimeOf } from '../../folders/map/dates.ts'
 import type { State } from '../../folders/map/types.ts'
 import { pathOfKey } from '../../folders/objects/keys.ts'
-import type { ObjectFolders } from '../../folders/objects/object-folders.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { DraftPut } from '../../folders/state/draft.ts'
 import { requireDepth } from '../../folders/state/move.ts'
@@ -29,6 +28,7 @@ import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
 import { appendOnly, displaces, isResticLock } from './append-only.ts'
 import { BucketReads } from './bucket-reads.ts'
+import { ForwardedWrite } from './forwarding.ts'
 import type {
   Annotations,
   Bucket,
@@ -37,6 +37,7 @@ import type {
   Buckets,
   DeleteMarker,
   ObjectInfo,
+  ObjectWrite,
 } from './objects.ts'
 
 interface Served {
@@ -48,33 +49,46 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
     async open(grant, name, use, options) {
       const { signal } = options
       const folder = await served.open(grant, name, use, { signal })
-      const { objects, components } = needOnline()
-      if (!folder.state.mayUpgrade()) await components.pins.requireUpgraded('S3', { signal })
-      return new FolderBucket(objects!, folder, grant, options)
+      const online = needOnline()
+      if (!folder.state.mayUpgrade()) await online.components.pins.requireUpgraded('S3', { signal })
+      return new FolderBucket(online, folder, grant, options)
     },
   }
 }
 
-class FolderBucket extends BucketReads implements Bucket {
-  readonly #objects: ObjectFolders
-  readonly #grant: Grant
+type Rights = Pick<Grant, 'isAppendOnly' | 'isAdmin'>
 
-  constructor(objects: ObjectFolders, folder: OpenFolder, grant: Grant, options: BucketOptions) {
-    super(objects, folder, options)
-    this.#objects = objects
+export class FolderBucket extends BucketReads implements Bucket {
+  readonly #online: Online
+  readonly #grant: Rights
+
+  constructor(online: Online, folder: OpenFolder, grant: Rights, options: BucketOptions) {
+    super(online.objects!, folder, options)
+    this.#online = online
     this.#grant = grant
   }
 
-  write: Bucket['write'] = async ({ key, object, check }) => {
+  write: Bucket['write'] = async (write) => {
+    if (!write.object) this.#requireMayDelete(write.key)
+    requireKey(write.key, write.object?.content)
+
+    const isAppendOnly = this.#grant.isAppendOnly === true
+    const forwarded = await new ForwardedWrite(this.#online, this.folder, { ...write, isAppendOnly }).send(this.signal)
+    if (!forwarded) return await this.writeHere(write)
+
+    this.isSynced = forwarded.configuration === (await configurationOf(this.nodes, this.folder.state.state))
+    return forwarded.latest
+  }
+
+  async writeHere({ key, object, check }: ObjectWrite, forwarded?: Change['forwarded']): ReturnType<Bucket['write']> {
     const { annotations = {} } = object ?? {}
     const item = object && {
       ...{ type: 'file' as const, cid: object.content.cid, sizeBytes: object.content.sizeBytes },
       ...{ dagBytes: object.content.dagBytes, mode: 0o644, extension: object.extension },
       mtimeMs: fileTimeOf(object.mtimeMs),
     }
-    if (!item) this.#requireMayDelete(key)
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
-    const after = await this.#change(key, object?.content, async (versions, state) => {
+    const after = await this.#change({ key, content: object?.content, forwarded }, async (versions, state) => {
       const { current, settings } = versions
       check?.(current && (infoOf(current) as ObjectInfo))
       if (item && this.#grant.isAppendOnly && (await displaces(this.nodes, state, versions))) {
@@ -99,7 +113,7 @@ class FolderBucket extends BucketReads implements Bucket {
   deleteVersion: Bucket['deleteVersion'] = async ({ key, versionId, bypasses, check }) => {
     this.#requireMayDelete(key)
     let deleted: ObjectInfo | DeleteMarker | undefined
-    await this.#change(key, undefined, async (versions) => {
+    await this.#change({ key, content: undefined }, async (versions) => {
       const version = await versions.find(versionId)
       if (!version && !versions.settings.versioning && (versionId ?? 'null') !== 'null')
         throw new FoldersError('BUCKET_STATE', 'without versioning, only the current version can be deleted')
@@ -117,7 +131,7 @@ class FolderBucket extends BucketReads implements Bucket {
     if (annotations.tags && this.#grant.isAppendOnly) throw appendOnly('change tags')
     if (annotations.tags?.length) await this.#upgrade('tagging objects')
     let result: ObjectInfo | DeleteMarker | undefined
-    await this.#change(key, undefined, async (versions) => {
+    await this.#change({ key, content: undefined }, async (versions) => {
       requireLockEnabled(versions.settings, annotations)
       const before = await versions.find(versionId)
       const after = before?.isMarker === false ? annotated(before, annotations, this.#lockContext(bypasses)) : before
@@ -152,20 +166,12 @@ class FolderBucket extends BucketReads implements Bucket {
   }
 
   async #change(
-    key: string,
-    content: Change['content'],
+    { key, content, forwarded }: Omit<Change, 'decide'>,
     plan: (versions: KeyVersions, state: State) => Promise<DraftPut[]>,
   ): Promise<State> {
-    if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
-      throw new NodeError(
-        'REQUEST_INVALID',
-        `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`,
-      )
-    const names = pathOfKey(key)
-    requireOutsideRules(names)
-    if (content) requireDepth(names.length)
+    requireKey(key, content)
     const decide: Change['decide'] = async (state) => await plan(await KeyVersions.of(this.nodes, state, key), state)
-    const after = await this.committer.commit({ key, content, decide }, this.signal)
+    const after = await this.committer.commit({ key, content, forwarded, decide }, this.signal)
     this.isSynced = true
     return after
   }
@@ -179,8 +185,20 @@ class FolderBucket extends BucketReads implements Bucket {
   }
 
   #lockContext(bypasses = false): LockContext {
-    return { ...this.#objects.lockContext(), isAdmin: this.#grant.isAdmin === true, bypasses }
+    return { ...this.#online.objects!.lockContext(), isAdmin: this.#grant.isAdmin === true, bypasses }
   }
+}
+
+function requireKey(key: string, content: Change['content']): void {
+  if (key === '' || Buffer.byteLength(key) > bucketLimits.keyBytesMax || !key.isWellFormed())
+    throw new NodeError(
+      'REQUEST_INVALID',
+      `an object key must have between 1 and ${bucketLimits.keyBytesMax} bytes of UTF-8`,
+    )
+
+  const names = pathOfKey(key)
+  requireOutsideRules(names)
+  if (content) requireDepth(names.length)
 }
 
 /** True if the version is locked at least as the request asks. */

@@ -16,7 +16,7 @@ import type { Store } from '../../content/store/open.ts'
 import { Block, CoreError, codecs } from '../../core/block.ts'
 import { requireConclusive } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
-import type { Table } from '../../core/ports.ts'
+import type { AnswerCall, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { oldestEndMs } from '../../folders/map/trees.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
@@ -27,9 +27,12 @@ import type { Online } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { Reading } from '../operations/reading.ts'
 import { bucketsOf } from './buckets.ts'
+import { answerForwarded } from './forward-answers.ts'
+import { forwardAnswers, forwardRequests } from './forward-messages.ts'
 import type { Buckets, Ingested, Use } from './objects.ts'
+import { UploadHosts, type UploadHostsDeps } from './upload-hosts.ts'
 
-export interface ServedFoldersDeps {
+export interface ServedFoldersDeps extends UploadHostsDeps {
   operations: Operations
   reading: Reading
   folders: Pick<PeerFolders, 'create'>
@@ -45,14 +48,23 @@ export type { Ingested, Use }
 
 export class ServedFolders {
   readonly buckets: Buckets
+  readonly uploadHosts: UploadHosts
   readonly #deps: ServedFoldersDeps
   /** The folders that have merged the other machines' states once. Their workers keep them current afterwards. */
   readonly #caughtUp = new WeakSet<OpenFolder>()
 
   constructor(deps: ServedFoldersDeps) {
     this.#deps = deps
-    this.buckets = bucketsOf(this, deps.needOnline)
+    this.uploadHosts = new UploadHosts(deps)
+    this.buckets = bucketsOf({ open: (...given) => this.#open(...given) }, deps.needOnline)
   }
+
+  /** Answers a member that forwards a write to a bucket. */
+  readonly answerForwarded: AnswerCall = (bytes, from, options) =>
+    this.run(options, async (signal) => {
+      const asked = { online: this.#deps.needOnline(), from, signal }
+      return forwardAnswers.encode(await answerForwarded(forwardRequests.decode(bytes), asked))
+    })
 
   /**
    * Runs a request as one operation of the peer, so that it ends when the peer stops. Call all other methods from
@@ -126,6 +138,12 @@ export class ServedFolders {
    * for `use`.
    */
   async open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
+    const folder = await this.#open(grant, name, use, { signal })
+    await folder.lag.end(signal)
+    return folder
+  }
+
+  async #open(grant: Grant, name: string, use: Use, { signal }: { signal: AbortSignal }): Promise<OpenFolder> {
     const folders = this.#deps.needFolders()
     requireUse(grant, (await folders.privateOf(name, { signal }))?.id ?? name.normalize('NFC'), use, name)
     const folder = await folders.attach(name, signal)

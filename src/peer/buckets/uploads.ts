@@ -10,6 +10,7 @@ import type { StepResult, Worker } from '../../base/worker.ts'
 import type { DiskSpace } from '../../content/store/disk-space.ts'
 import type { Store } from '../../content/store/open.ts'
 import { sha256Text } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
 import type { TransactionalTable } from '../../core/ports.ts'
 import { reservedOf, reserves } from '../../core/reserves.ts'
 import { bytes, cid, count, message, row, type TypeOf, text } from '../../core/shapes.ts'
@@ -60,6 +61,12 @@ const resumableId = ({ options }: OpenFolder, identity: string): string =>
   sha256Text(`${options.id}/${identity}`, 'hex')
 const rootName = (id: string, part: UploadPart): string => `${rootPrefix}${id}/${part.number}/${part.cid}`
 
+/** An upload's ID consists of the time, a hash of the member that has created it, and a random part. */
+const idDigits = { time: 12, host: 10, random: 10 }
+const hostHash = (peer: PeerId): string => sha256Text(peer, 'hex').slice(0, idDigits.host)
+
+export const isHostedBy = (id: string, peer: PeerId): boolean => id.startsWith(hostHash(peer), idDigits.time)
+
 /**
  * Callers must check the client's access to the folder. `putPart`, `complete` and `abort` throw UPLOAD_UNKNOWN for an
  * upload that has ended.
@@ -78,8 +85,9 @@ export class Uploads implements Worker {
 
   /** Throws UPLOADS_FULL. IDs sort by time. */
   create(folder: OpenFolder, key: string, note: Uint8Array): Promise<Upload> {
-    const time = this.#nowMs.toString(16).padStart(12, '0')
-    return this.#create(time + Buffer.from(this.#deps.random.bytes(10)).toString('hex'), folder, key, note)
+    const time = this.#nowMs.toString(16).padStart(idDigits.time, '0')
+    const random = Buffer.from(this.#deps.random.bytes(idDigits.random / 2)).toString('hex')
+    return this.#create(time + hostHash(folder.self) + random, folder, key, note)
   }
 
   /**
@@ -113,7 +121,7 @@ export class Uploads implements Worker {
     return upload?.folder === folder.options.id && upload.key === key ? upload : undefined
   }
 
-  list(folder: OpenFolder): Upload[] {
+  list(folder: { options: { id: string } }): Upload[] {
     return this.#all().filter((upload) => upload.folder === folder.options.id && upload.key !== '')
   }
 
@@ -223,5 +231,5 @@ export class Uploads implements Worker {
 export const unknownUpload = (): NodeError =>
   new NodeError(
     'UPLOAD_UNKNOWN',
-    'this machine has no such upload; it was completed or aborted, has expired, or was begun on another member',
+    'there is no such upload; it was completed or aborted, has expired, or was begun on a member that has left',
   )

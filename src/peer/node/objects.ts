@@ -69,6 +69,7 @@ export async function openObjects(
       unlimited: new Set(),
       slowUntilMs: new Map(),
       isUploadLimited: () => settings()['limit.upload'] > 0,
+      isDownloadLimited: () => settings()['limit.download'] > 0,
       holders: ({ options }) => circles[isPrivateId(options.id) ? 'vault' : 'readable'].membership,
     }),
   )

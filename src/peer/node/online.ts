@@ -41,6 +41,7 @@ import { removable } from '../home/reserve.ts'
 import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
+import { type BucketAnswers, type BucketProtocols, openBucketProtocols } from './bucket-protocols.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { formerRightsTable } from './former-rights.ts'
 import { KnownHubs } from './known-hubs.ts'
@@ -75,6 +76,7 @@ export interface OnlineDeps extends ActivityDeps {
   plainLinks?: () => PlainLink[]
   isExposed?: IsExposed
   observer?: Observer
+  served?: BucketAnswers
   /** The settings that were given when the peer was opened, which config.json may not have. */
   flags?: Partial<Config>
   /** Those of `flags` that come from environment variables. They stay in force when config.json changes. */
@@ -131,6 +133,7 @@ export interface Online extends AsyncDisposable {
   /** Undefined on a machine that is not a member. */
   readonly folders: AllFolders | undefined
   readonly objects: ObjectFolders | undefined
+  readonly buckets: BucketProtocols
   readonly machines: MachineNameSync
   /** Asks members whether they can reach this machine's links. */
   readonly linkTries: Calls
@@ -213,6 +216,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const machines = scope.use(new MachineNameSync({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
   const questions = await openQuestions(deps, components, scope)
+  const buckets = await openBucketProtocols(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
@@ -223,6 +227,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   return {
     ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, knownHubs, loops },
     ...secrets,
+    buckets,
     log,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence

@@ -167,7 +167,12 @@ export class LocalPeer implements Peer {
     const findings = (options: Abortable) => safety(options).then(findingInfos)
     this.kits = peerKits({ ...withPlaces(ofFolders), findings, config: () => this.#config })
     this.devices = new Devices({ ...deps, keys: this.keys, config: () => this.#config })
-    this.served = new ServedFolders({ ...parts, reading: this.reading, folders: this.folders })
+    this.served = new ServedFolders({
+      ...parts,
+      reading: this.reading,
+      folders: this.folders,
+      uploads: () => this.uploads,
+    })
     this.uploads = new Uploads({ ...parts, space: () => this.served.diskSpace() })
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
     const endedKeys = (options: Abortable) => this.keys.ended(options)
@@ -179,7 +184,7 @@ export class LocalPeer implements Peer {
     this.alerts = { test: this.#monitor.alerts.test, dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
     const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
-    this.#lifecycle = new OnlineLifecycle({ ...deps, ...hooks }, config)
+    this.#lifecycle = new OnlineLifecycle({ ...deps, ...hooks, served: this.served }, config)
     this.opening = linkReachabilityOf(deps, this.#lifecycle)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#lifecycle }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })

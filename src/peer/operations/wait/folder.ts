@@ -79,6 +79,7 @@ export class FolderWork {
   async #merge(signal: AbortSignal, onStep: (reason: WaitReason) => void): Promise<WaitReason[]> {
     onStep({ kind: 'merging' })
     await this.#folders.requireCurrent(this.folder, signal)
+    await this.folder.lag.end(signal)
     const { unreached, unmerged, scanning: heard } = await this.folder.mergeHeads(signal)
     const scanning = heard.length > 0 ? heard : await this.folder.awaitedAuthors(signal)
     await this.folder.kept.snapshots.refresh({ signal })

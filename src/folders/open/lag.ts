@@ -1,0 +1,114 @@
+// Lets a member that forwards its writes to a bucket (commits/preference.ts) fall behind during a series of commits.
+// Otherwise every member behind a load balancer would merge each head, read each new manifest and publish a head in
+// turn. S3 reads do not depend on that, since they read the register. Any other use of the folder ends the lag.
+import { abortable, withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { logged } from '../../base/failures.ts'
+import type { Log } from '../../base/log.ts'
+import type { Worker } from '../../base/worker.ts'
+import type { FolderSet } from '../../content/pins/folder-set.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Head } from '../registry/records.ts'
+import type { SharedState } from '../state/state.ts'
+import { editsIn } from '../state/writers.ts'
+
+export const lagTimes = {
+  /** A series ends after this pause. It is shorter than the wait after which a machine groups another's state. */
+  quietMs: 4_000,
+  /** During a series, workers run at multiples of this in wall time, so that all members merge the same state. */
+  periodMs: 30_000,
+  /** How long a read that needs no majority waits for the forwarded writes. */
+  mergeMs: 5_000,
+} as const
+
+interface Forwarded {
+  /** The member that has committed the write. */
+  peer: PeerId
+  /** Merges all acknowledged commits. */
+  merge: (signal: AbortSignal) => Promise<unknown>
+}
+
+export class Lag implements Disposable {
+  readonly #deps: { clock: Clock; log: Log }
+  readonly #state: SharedState
+  readonly #wakes: (() => void)[] = []
+  readonly #stopListening: () => void
+  #forwarded: Forwarded | undefined
+  #merging: Promise<unknown> | undefined
+  #untilMs = Number.NEGATIVE_INFINITY
+  /** The value of `state.authored` when the groups last covered a state. */
+  #grouped = 0
+
+  constructor(deps: { clock: Clock; log: Log }, state: SharedState, set: Pick<FolderSet, 'onCovered'>) {
+    this.#deps = deps
+    this.#state = state
+    this.#stopListening = set.onCovered(() => {
+      this.#grouped = state.authored
+    })
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopListening()
+  }
+
+  noteForwarded(forwarded: Forwarded): void {
+    this.#forwarded = forwarded
+    this.#extend()
+  }
+
+  /** A head with edits ends the lag, because the register does not list those. */
+  noteHead({ peer, root, edits = Number.POSITIVE_INFINITY }: Head): void {
+    if (!this.#forwarded) return
+
+    if (edits > editsIn(this.#state.state.vector) && !this.#state.remote.has(root)) this.#resume()
+    else if (peer === this.#forwarded.peer) this.#extend()
+  }
+
+  /** Merges the writes that this member has forwarded, if it can. Throws only if it is aborted. */
+  async end(signal: AbortSignal | undefined): Promise<void> {
+    const { clock, log } = this.#deps
+
+    if (this.#forwarded) {
+      const merging = withDeadline(clock, lagTimes.mergeMs, 'merging', this.#forwarded.merge)
+      this.#merging = merging.catch(logged(log, 'merge the latest writes to a bucket'))
+      this.#forwarded = undefined
+      this.#resume()
+    }
+
+    if (this.#merging) await abortable(this.#merging, signal)
+  }
+
+  /** Limits a worker to one step in each period of a series. */
+  pacing(worker: Worker): Worker {
+    const { clock } = this.#deps
+    let lastPeriod: number | undefined
+
+    return {
+      name: worker.name,
+      status: () => worker.status(),
+      onWork: (wake) => {
+        this.#wakes.push(wake)
+        worker.onWork?.(wake)
+      },
+      step: (signal) => {
+        const period = Math.floor(clock.nowMs() / lagTimes.periodMs)
+        const delayMs = this.#untilMs - clock.monotonicMs()
+        const hasOwnChanges = this.#state.authored > this.#grouped
+        const isLagging = delayMs > 0 && !hasOwnChanges
+        const isDue = !isLagging || period !== (lastPeriod ?? period)
+
+        lastPeriod = isLagging ? period : undefined
+        return isDue ? worker.step(signal) : Promise.resolve({ next: 'later', delayMs })
+      },
+    }
+  }
+
+  #extend(): void {
+    this.#untilMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs
+  }
+
+  #resume(): void {
+    this.#untilMs = Number.NEGATIVE_INFINITY
+    for (const wake of this.#wakes) wake()
+  }
+}
