@@ -333,7 +333,7 @@ export class Pins implements AsyncDisposable {
     // The record changes when the copies are confirmed. Polling is still needed for progress, for groups, and in case a
     // notification is lost.
     const onRecord = (record: PinRecord): unknown => (pinOf(record)?.proven?.length ?? 0) >= count && recorded.resolve()
-    using _watching = { [Symbol.dispose]: records.watch(pinKey(cid), onRecord) }
+    using _watching = { [Symbol.dispose]: records.watchBriefly(pinKey(cid), onRecord) }
     let possibleAtMs = clock.monotonicMs()
     let last = { done: -1, atMs: possibleAtMs, patienceMs: 0 }
     for (;;) {

@@ -63,6 +63,8 @@ export interface PinRecords {
   follow(prefix: string, listener: (record: PinRecord) => void): () => void
   /** Calls back with new versions below the prefix, whichever members store them. Some may be missed. */
   watch(prefix: string, listener: (record: PinRecord) => void): () => void
+  /** A cheaper `watch` of one key, which may miss changes after a few seconds. */
+  watchBriefly(key: string, listener: (record: PinRecord) => void): () => void
   /** False while records are on their way to or from this peer, so that some pins may have no coordinator. */
   isInformed(): boolean
 }

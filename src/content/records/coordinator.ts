@@ -13,6 +13,7 @@ import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
+import type { Audience } from './audience.ts'
 import type { BatchedPuts } from './batched-puts.ts'
 import { decodeSet, encodeSet } from './encoding.ts'
 import { RecordsError, shownKey } from './errors.ts'
@@ -48,8 +49,9 @@ export interface CoordinatorDeps extends SearchDeps {
   ticker: Ticker
   /** Issues a write on this peer, which owns its key. `onDecided` receives the new set before it is durable. */
   issueHere: (write: Write, onDecided: (set: Uint8Array) => void) => Promise<Answer>
+  audience: Audience
   /** Gossips a write that `issueHere` has issued. */
-  announce: (key: string) => void
+  announce: (key: string, recipients: readonly PeerId[]) => void
   log: Log
 }
 
@@ -280,13 +282,16 @@ export class QuorumCoordinator {
     return outcome
   }
 
-  /** Gossips the write, unless every live member is an owner and acknowledges it promptly. */
+  /** Gossips the write to its watchers, and to the live owners that do not acknowledge it promptly. */
   async #announce(key: string, owners: readonly PeerId[], call: QuorumCall): Promise<void> {
-    const { membership, announce } = this.#deps
-    const present = membership.members().filter(({ state, liveness }) => state !== 'left' && liveness !== 'dead')
-    if (present.every(({ peer }) => owners.includes(peer)))
-      await call.untilAnswers(present.length, recordTimes.hedgeMs).catch(noAnswer)
-    if (!present.every(({ peer }) => owners.includes(peer) && call.answers.has(peer))) announce(key)
+    const { membership, audience, announce } = this.#deps
+    const watching = audience.noteWrite(key).filter((peer) => !owners.includes(peer))
+    announce(key, watching)
+
+    const present = owners.filter((peer) => membership.member(peer)?.liveness !== 'dead')
+    await call.untilAnswers(present.length, recordTimes.hedgeMs).catch(noAnswer)
+    const late = present.filter((peer) => peer !== membership.self && !call.answers.has(peer))
+    announce(key, late)
   }
 
   /** Tries the candidate issuers in order until one issues the write. */

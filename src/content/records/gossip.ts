@@ -1,7 +1,11 @@
-// Broadcasts new writes: the first at once, later ones after a pause that grows with the load, up to
-// `recordTimes.newsEveryMs`. A message carries whole records while they fit, and only keys and versions for the rest.
-// So watchers on any member are notified promptly in a quiet cluster, and traffic stays bounded at any write rate.
-// Correctness does not depend on gossip: anti-entropy makes up for lost messages.
+// Gossips new writes to the members that need them: the first at once, later ones after a pause that grows with the
+// load, up to `recordTimes.newsEveryMs`. A message carries whole records while they fit, and only keys and versions for
+// the rest. Correctness does not depend on gossip: anti-entropy makes up for lost messages.
+//
+// Each member has a topic of its own, which nobody else receives or forwards. The common topic costs every member a
+// message from each of its mesh peers. It serves members that are not connected to this peer or have no topic of their
+// own, and large audiences.
+
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -9,13 +13,15 @@ import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Broadcast, Membership } from '../../core/ports.ts'
 import { bytes, list, message, nullable, text, tuple } from '../../core/shapes.ts'
+import type { Audience } from './audience.ts'
 import { key } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { recordLimits, recordTimes } from './limits.ts'
 import type { Replica } from './replica.ts'
 import { contextOf } from './results.ts'
 
-const topic = 'potluck/records/1'
+const commonTopic = 'potluck/records/1'
+const topicOf = (peer: PeerId): string => `${commonTopic}/${peer}`
 
 /** Announces a new version of a key. `set` is null if the record did not fit into the message. */
 export type News = readonly [key: string, set: Uint8Array | null, version: string]
@@ -30,6 +36,9 @@ const messages = message(list('list of news', news, recordLimits.perMessage), { 
 
 export interface GossipDeps {
   replica: Pick<Replica, 'read'>
+  audience: Pick<Audience, 'hasReported'>
+  /** Opens a connection to a member. */
+  connect: (peer: PeerId) => Promise<unknown>
   broadcast: Broadcast
   membership: Membership
   clock: Clock
@@ -38,7 +47,7 @@ export interface GossipDeps {
 
 /**
  * The pause before the next message. Above 100 writes per second, each pause is longer than the previous one, up to the
- * maximum. The pause also grows with the number of members, because each of them processes every message.
+ * maximum. The pause also grows with the number of members, because each of them may process every message.
  */
 export function newsPauseMs(writes: number, members: number): number {
   return Math.min(recordTimes.newsEveryMs, Math.max(40, 10 * writes, 4 * members))
@@ -46,9 +55,10 @@ export function newsPauseMs(writes: number, members: number): number {
 
 export class Gossip implements Disposable {
   readonly #deps: GossipDeps
-  /** Keys to announce. Records are read when the message is built, which skips most versions of a fast writer. */
-  readonly #waiting = new Lru<string, string>(recordLimits.newsWaiting)
-  readonly #unsubscribe: () => void
+  /** Keys and their recipients. Records are read when the message is built, which skips most versions of a fast writer. */
+  readonly #waiting = new Lru<string, readonly PeerId[]>(recordLimits.newsWaiting)
+  readonly #subscriptions: (() => void)[]
+  readonly #connecting = new Set<PeerId>()
   #cancel: (() => void) | undefined
   #isQuiet = true
   /** Writes since the last message. */
@@ -56,27 +66,33 @@ export class Gossip implements Disposable {
 
   constructor(deps: GossipDeps, onNews: (news: News, from: PeerId) => void) {
     this.#deps = deps
-    this.#unsubscribe = deps.broadcast.subscribe(topic, ({ from, bytes }) => {
+    const receive = ({ from, bytes }: { from: PeerId; bytes: Uint8Array }): void => {
       if (!deps.membership.member(from)) return
       try {
         for (const news of messages.decode(bytes)) onNews(news, from)
       } catch (error) {
         deps.log.debug(`invalid record announcement from ${from}: ${sentenceOf(error)}`)
       }
-    })
+    }
+    const topics = [commonTopic, topicOf(deps.membership.self)]
+    this.#subscriptions = topics.map((topic) => deps.broadcast.subscribe(topic, receive))
   }
 
-  /** Broadcasts the local record of a key, now or with the next message. */
-  announce(key: string): void {
-    // A full queue drops its oldest keys. Anti-entropy still replicates their records.
-    this.#waiting.set(key, key)
+  /** Sends the local record of a key to these members, now or with the next message. */
+  announce(key: string, recipients: readonly PeerId[]): void {
+    if (recipients.length === 0) return
+
+    const all = new Set([...(this.#waiting.peek(key) ?? []), ...recipients])
+    // A full queue drops its oldest keys. Anti-entropy still replicates their records. One recipient beyond the limit
+    // is enough to choose the common topic.
+    this.#waiting.set(key, [...all].slice(0, recordLimits.newsRecipientsMax + 1))
     this.#fresh++
     if (this.#isQuiet) this.#flush()
   }
 
   [Symbol.dispose](): void {
     this.#cancel?.()
-    this.#unsubscribe()
+    for (const unsubscribe of this.#subscriptions) unsubscribe()
   }
 
   #flush(): void {
@@ -89,18 +105,44 @@ export class Gossip implements Disposable {
   }
 
   async #spread(): Promise<void> {
-    const message = this.#take()
-    if (message.length > 0) await this.#deps.broadcast.publish(topic, messages.encode(message))
+    const { audience, broadcast } = this.#deps
+    const forAll = new Set<News>()
+    const byRecipient = new Map<PeerId, News[]>()
+    for (const { news, recipients } of this.#take()) {
+      const isFew = recipients.length <= recordLimits.newsRecipientsMax
+      if (!isFew || !recipients.every((peer) => audience.hasReported(peer))) forAll.add(news)
+      else for (const peer of recipients) byRecipient.set(peer, [...(byRecipient.get(peer) ?? []), news])
+    }
+
+    for (const [peer, message] of byRecipient) {
+      if (await this.#sendDirectly(peer, message)) continue
+      for (const news of message) forAll.add(news)
+    }
+
+    if (forAll.size > 0) await broadcast.publish(commonTopic, messages.encode([...forAll]))
+  }
+
+  /** False if the member is not connected. It is then dialed for the next message. */
+  async #sendDirectly(peer: PeerId, message: News[]): Promise<boolean> {
+    const { broadcast, connect, log } = this.#deps
+    if ((await broadcast.publish(topicOf(peer), messages.encode(message))) > 0) return true
+    if (this.#connecting.has(peer)) return false
+
+    this.#connecting.add(peer)
+    void connect(peer)
+      .catch((error) => log.debug(`could not connect to ${peer}, which watches records: ${sentenceOf(error)}`))
+      .finally(() => this.#connecting.delete(peer))
+    return false
   }
 
   /**
    * Dequeues as many keys as fit into one message. The newest come first, so that the backlog of a burst does not delay
    * later writes.
    */
-  #take(): News[] {
-    const message: [key: string, set: Uint8Array, version: string][] = []
+  #take(): { news: News; recipients: readonly PeerId[] }[] {
+    const message: [key: string, set: Uint8Array, version: string, recipients: readonly PeerId[]][] = []
     let left: number = recordLimits.newsBytes
-    for (const key of [...this.#waiting.values()].reverse()) {
+    for (const [key, recipients] of [...this.#waiting].reverse()) {
       const stored = this.#deps.replica.read(key)
       const version = stored ? contextOf(stored.set) : ''
       // Keys and versions get space first. Whole records fill the remainder below.
@@ -115,12 +157,12 @@ export class Gossip implements Disposable {
       // The record may have been handed off since it was queued.
       if (!stored) continue
       left -= sizeBytes
-      message.push([key, stored.bytes, version])
+      message.push([key, stored.bytes, version, recipients])
     }
-    return message.map(([key, set, version]) => {
-      if (set.byteLength > left) return [key, null, version]
+    return message.map(([key, set, version, recipients]) => {
+      if (set.byteLength > left) return { news: [key, null, version], recipients }
       left -= set.byteLength
-      return [key, set, version]
+      return { news: [key, set, version], recipients }
     })
   }
 }

@@ -118,6 +118,10 @@ export const recordLimits = {
   handOffFailuresMax: 64,
   /** Keys queued for gossip: a few seconds of the fastest writer, and 4 MB with the longest keys. */
   newsWaiting: 8_192,
+  /** Members that each get their own gossip message about a write. For more, one message goes to everybody. */
+  newsRecipientsMax: 24,
+  /** Prefixes that a member reports as watched. It reports shorter ones if it has more. */
+  watchedPrefixesMax: 64,
   /** Size of one gossip message. */
   newsBytes: 16 * KiB,
   /** Memory for the last version of each watched key, so that it is reported once: about 10,000 small records. */
@@ -160,8 +164,12 @@ export const recordTimes = {
   handOffPollMs: 30_000,
   /** How often expired tombstones are collected. */
   removalsEveryMs: 3_600_000,
-  /** Longest pause between gossip messages: just under the second within which all members should learn of a write. */
+  /** Longest pause between gossip messages: just under the second within which a watcher should learn of a write. */
   newsEveryMs: 800,
+  /** How long a member that awaits one key is sent its changes. After that, the delay of polling hardly matters. */
+  awaitedMs: 10_000,
+  /** Pause between attempts to tell a member which prefixes this peer watches. */
+  reportRetry: { firstMs: 250, mostMs: 60_000 },
   /** Upper bound of the random back-off after the first lost ballot. It grows with each further one. */
   ballotWaitMs: 50,
 } as const

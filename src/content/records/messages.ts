@@ -67,6 +67,13 @@ export const acceptedLayout = nullable(tuple<readonly [LayoutBallot, Layout]>('a
 const epoch = text('epoch', 128)
 const stamp = text('layout stamp', 64)
 
+const prefixes = list('list of prefixes', partOfKey, recordLimits.watchedPrefixesMax)
+/** The prefixes that a member watches. `revision` orders the reports of one `run` of its process. */
+const watched = row('watched prefixes', { run: text('run', 16), revision: count('revision'), prefixes })
+export type Watched = TypeOf<typeof watched>
+const recentWrite = tuple<readonly [key: string, ageMs: number]>('recent write', key, count('age'))
+export type RecentWrite = TypeOf<typeof recentWrite>
+
 /**
  * The requests of strict operations, which versions of potluck without layouts refuse. A request with a `stamp` is
  * served only under exactly that layout.
@@ -86,8 +93,8 @@ const layoutRequests = {
   /** Copy the registers that the receiver takes over in this transition. */
   fill: { stamp },
   registers: { stamp, after: partOfKey },
-  /** Gossip the record of this key. */
-  announce: { key },
+  /** Gossip the record of this key to its watchers, and to the owners that are `missing` it. */
+  announce: { key, missing: maybe(missing) },
 }
 export type LayoutRequest = Extract<Request, { type: keyof typeof layoutRequests }>
 
@@ -119,6 +126,10 @@ const request = maps('request', 'type', {
   drop: { keys: keyHashes },
   /** Report whether the receiver has finished its hand-off. */
   settled: {},
+  /** Gossip the writes under these prefixes to the sender. Return the recent ones under the `added` prefixes. */
+  watch: { watched, added: prefixes, withinMs: count('duration') },
+  /** Gossip the writes of this key to the sender for a short time. */
+  await: { key },
   ...layoutRequests,
 })
 export type Request = TypeOf<typeof request>
@@ -143,6 +154,7 @@ const answer = maps('answer', 'type', {
   },
   keys: { keys: keyHashes, more: flag },
   done: { isDone: flag },
+  watched: { watched, recent: list('list of writes', recentWrite, recordLimits.perMessage), more: flag },
   /** A proposal with `decidesIn` was accepted, and the replica has its value. */
   chosen: {},
   /** The request was not served because the two members have different layouts. */

@@ -22,6 +22,10 @@ export class PrefixListeners {
     }
   }
 
+  prefixes(): string[] {
+    return [...this.#byPrefix.keys()]
+  }
+
   wants(key: string): boolean {
     return this.#byPrefix.keys().some((prefix) => key.startsWith(prefix))
   }

@@ -12,6 +12,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
+import { Audience } from './audience.ts'
 import { BatchSigner } from './batch-signer.ts'
 import { BatchedPuts } from './batched-puts.ts'
 import { type Asked, type Outcome, QuorumCoordinator } from './coordinator.ts'
@@ -66,6 +67,7 @@ import type {
 } from './types.ts'
 import { Verifier } from './verifier.ts'
 import { emptySet, type Version, versionOf, type Write } from './version.ts'
+import { WatchReporter } from './watch-reports.ts'
 import { type Gap, Watchers } from './watchers.ts'
 
 const protocol = '/potluck/records/1.0.0'
@@ -109,22 +111,25 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   const labels = new MachineLabels()
   const silence = new SilenceJudge({ membership, rings, coverage, labels, log })
-  return { ...deps, ...stores, listingHooks, rules, verifier, watchers, followers, labels, silence }
+  const audience = new Audience({ membership, clock })
+  return { ...deps, ...stores, audience, listingHooks, rules, verifier, watchers, followers, labels, silence }
 }
 
 /** Opens this peer's part of the records. The caller must run the `workers`. Closing keeps the table's data. */
 export async function openRecords(deps: RecordsDeps, options: RecordsOptions): Promise<Records> {
   await using opening = new Scope()
   const storage = await openStorage(opening, deps, options)
-  const { membership, signer, clock, log, rings, layouts, verifier } = storage
+  const { membership, signer, clock, log, rings, layouts, verifier, audience } = storage
   let transfer: Transfer | undefined
   let handOff: HandOffWorker | undefined
   let gossip: Gossip | undefined
+  let reporter: WatchReporter | undefined
   const serving: ServeDeps = {
     ...storage,
     fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
     isDrained: () => handOff?.toHandOver().length === 0,
-    onIssued: (key) => gossip?.announce(key),
+    onIssued: (key, missing = []) => gossip?.announce(key, [...audience.noteWrite(key), ...missing]),
+    watched: () => reporter?.watched ?? { run: '', revision: 0, prefixes: [''] },
   }
   const calls = opening.use(await deps.openCalls({ protocol, answer: answerCalls(serving) }))
   const peers = new RecordsClient({
@@ -145,7 +150,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const coordinator = new QuorumCoordinator({
     ...components,
     issueHere: (write, onDecided) => issueHere(issuing, write, [], onDecided),
-    announce: (key) => gossip?.announce(key),
+    announce: (key, recipients) => gossip?.announce(key, recipients),
   })
   const hints = new HintDelivery(components)
   const antiEntropy = new AntiEntropyWorker(components)
@@ -155,12 +160,14 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const reconfigurer = new Reconfigurer({ ...components, coordinator })
   const layoutWorker = new LayoutWorker({ ...components, coordinator, reconfigurer })
   layouts.onChange = () => layoutWorker.wake({ view: false })
-  gossip = opening.use(new Gossip(components, (news) => void handleGossip(components, coordinator, news)))
+  gossip = opening.use(gossipOf(components, coordinator))
+  reporter = reporterOf(components, coordinator)
   opening.defer(
     membership.onChange(({ view }) => {
       if (view) void rings.update().catch((error) => log.warn(`could not save the ring: ${sentenceOf(error)}`))
       if (view) handOff.wake()
       hints.wake()
+      reporter.wake()
       catchUp.wake()
       layoutWorker.wake({ view })
       storage.watchers.gaps.emit('likely')
@@ -168,7 +175,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   )
   const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
   const voting = options.isAvailableOnly ? [] : [layoutWorker]
-  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, ...voting]
+  const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, reporter, ...voting]
   return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
 }
 
@@ -177,6 +184,25 @@ type Components = Awaited<ReturnType<typeof openStorage>> & {
   peers: RecordsClient
   batchedPuts: BatchedPuts
   ticker: Ticker
+}
+
+function gossipOf(components: Components, coordinator: QuorumCoordinator): Gossip {
+  const { replica, audience, broadcast, membership, peers, clock, log } = components
+  const connect = (peer: PeerId): Promise<unknown> => peers.ask(peer, { type: 'settled' })
+  const onNews = (news: News): void => void handleGossip(components, coordinator, news)
+  return new Gossip({ replica, audience, connect, broadcast, membership, clock, log }, onNews)
+}
+
+function reporterOf(components: Components, coordinator: QuorumCoordinator): WatchReporter {
+  const { membership, audience, watchers, peers, rings, clock, random, log } = components
+  // An owner's watchers are notified by its replica.
+  const refresh = async (key: string): Promise<void> => {
+    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, null, ''])
+  }
+
+  const reporter = new WatchReporter({ membership, audience, watchers, peers, refresh, clock, random, log })
+  watchers.onPrefixes = (prefixes) => reporter.update(prefixes)
+  return reporter
 }
 
 /** Handles a gossiped write: an owner merges it if the record is included; otherwise it only goes to the watchers. */
@@ -305,6 +331,21 @@ export class Records implements AsyncDisposable {
    */
   watch(prefix: string, listener: (found: Found) => void): () => void {
     return this.#components.watchers.add(prefix, listener)
+  }
+
+  /**
+   * Like `watch` for one key that is about to change, but involves only its owners. They stop sending changes after
+   * `recordTimes.awaitedMs`, so the caller must also poll.
+   */
+  watchBriefly(key: string, listener: (found: Found) => void): () => void {
+    const { membership, rings, peers, watchers, log } = this.#components
+    const owners = this.isOwner(key) ? [] : rings.owners(partitionOf(key))
+
+    for (const peer of owners.filter((owner) => membership.member(owner)?.liveness === 'alive'))
+      peers
+        .ask(peer, { type: 'await', key })
+        .catch((error) => log.debug(`${peer} may not announce the changes of '${key}': ${sentenceOf(error)}`))
+    return watchers.addForKey(key, listener)
   }
 
   /** Calls back when `watch` may have missed versions; the returned function stops that. */

@@ -8,6 +8,7 @@ import { partitionOf } from '../../core/keyspace.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { AnswerCall, Membership } from '../../core/ports.ts'
 import type { Acceptor } from './acceptor.ts'
+import type { Audience } from './audience.ts'
 import type { PartitionCoverage } from './coverage.ts'
 import { hashOfRecord } from './digests.ts'
 import { decodeWrite } from './encoding.ts'
@@ -22,6 +23,7 @@ import {
   type LayoutRequest,
   type Request,
   requests,
+  type Watched,
 } from './messages.ts'
 import type { Readiness } from './readiness.ts'
 import type { Replica } from './replica.ts'
@@ -46,7 +48,10 @@ export interface ServeDeps {
   /** True when this peer has no partition left to hand off. */
   isDrained: () => boolean
   /** Gossips a key's record. Called after a write was issued here, and for an `announce` request. */
-  onIssued: (key: string) => void
+  onIssued: (key: string, missing?: readonly PeerId[]) => void
+  audience: Audience
+  /** What this peer watches. */
+  watched: () => Watched
 }
 
 /** The handler for other peers' requests. It turns a `CodedError` into a `refused` answer. */
@@ -85,8 +90,10 @@ async function answerCall(deps: ServeDeps, bytes: Uint8Array, from: PeerId): Pro
   return { type: 'layout', layout: layouts.current ?? null }
 }
 
+const ringIndependent = new Set<Request['type']>(['list', 'past', 'watch', 'await'])
+
 function ringMatters(request: Request): boolean {
-  return isLayoutRequest(request) ? request.type === 'status' : request.type !== 'list' && request.type !== 'past'
+  return isLayoutRequest(request) ? request.type === 'status' : !ringIndependent.has(request.type)
 }
 
 async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId): Promise<Answer> {
@@ -113,7 +120,7 @@ async function actOnLayout(deps: ServeDeps, request: LayoutRequest, from: PeerId
         )
       break
     case 'announce':
-      deps.onIssued(request.key)
+      deps.onIssued(request.key, request.missing)
   }
   return { type: 'done', isDone: true }
 }
@@ -188,6 +195,12 @@ export async function act(
         replica,
         request.keys.filter(([key]) => !deps.registers.hasValue(key)),
       )
+    case 'watch':
+      deps.audience.learn(from, request.watched)
+      return { type: 'watched', watched: deps.watched(), ...deps.audience.recent(request.added, request.withinMs) }
+    case 'await':
+      deps.audience.addBriefly(from, request.key)
+      return { type: 'done', isDone: true }
     case 'settled':
       return { type: 'done', isDone: deps.isDrained() }
   }

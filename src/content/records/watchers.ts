@@ -21,22 +21,36 @@ export class Watchers {
   readonly gaps: Listeners<Gap>
   readonly #rules: Rules
   readonly #listeners: PrefixListeners
+  /** Listeners to single keys. Only the key's owners are told of them. */
+  readonly #awaiting: PrefixListeners
   readonly #reported = new Lru<string, SiblingSet>(recordLimits.reportedCacheBytes, weightOf)
   /** True for a version that watchers must not see. */
   isHidden: (key: string, set: SiblingSet) => boolean = () => false
+  /** Receives the watched prefixes whenever a listener comes or goes. */
+  onPrefixes: (prefixes: string[]) => void = () => {}
 
   constructor(deps: { log: Log; rules: Rules }) {
     this.gaps = new Listeners(deps.log, 'gaps')
     this.#rules = deps.rules
     this.#listeners = new PrefixListeners(deps.log)
+    this.#awaiting = new PrefixListeners(deps.log)
   }
 
   add(prefix: string, listener: (found: Found) => void): () => void {
-    return this.#listeners.add(prefix, listener)
+    const remove = this.#listeners.add(prefix, listener)
+    this.onPrefixes(this.#listeners.prefixes())
+    return () => {
+      remove()
+      this.onPrefixes(this.#listeners.prefixes())
+    }
+  }
+
+  addForKey(key: string, listener: (found: Found) => void): () => void {
+    return this.#awaiting.add(key, listener)
   }
 
   wants(key: string): boolean {
-    return this.#listeners.wants(key)
+    return this.#listeners.wants(key) || this.#awaiting.wants(key)
   }
 
   /** True if `version` is the last one that was reported for the key. */
@@ -53,6 +67,9 @@ export class Watchers {
     this.#reported.set(key, now)
     if (reported && sameVersion(versionOf(reported), versionOf(now))) return
     if (this.isHidden(key, now)) return
-    this.#listeners.notify(foundOf(key, now))
+
+    const found = foundOf(key, now)
+    this.#listeners.notify(found)
+    this.#awaiting.notify(found)
   }
 }

@@ -1,4 +1,4 @@
-// Simulated gossip. A message is sent to every subscriber to which a path of connections exists at that moment. Each
+// Simulated gossip. A message is sent to every subscriber that a path of connected subscribers leads to. Each
 // delivery has its own delay, so messages can be reordered. Some deliveries are lost or duplicated, but the sender is
 // never forged. Traffic is counted as in gossipsub: every recipient forwards the message to the rest of its mesh.
 
@@ -50,19 +50,18 @@ export class SimulatedGossip {
 
   #publish(from: Host, topic: string, bytes: Uint8Array): number {
     const { random } = this.#fabric
-    let recipients = 0
-    from.machine.sentBytes += passedOn * (bytes.byteLength + envelopeBytes)
-    for (const [to, delayMs] of this.#reached(from)) {
-      if (!this.#listeners.get(to)?.has(topic)) continue
-      recipients++
+    const reached = this.#reached(from, topic)
+    const sizeBytes = bytes.byteLength + envelopeBytes
+    from.machine.sentBytes += Math.min(passedOn, reached.size) * sizeBytes
+    for (const [to, delayMs] of reached) {
       to.machine.tap?.(bytes)
-      to.machine.sentBytes += passedOn * (bytes.byteLength + envelopeBytes)
+      to.machine.sentBytes += Math.min(passedOn, reached.size - 1) * sizeBytes
       if (random.unit() < this.#fabric.loss) continue
       this.#deliver(to, topic, { from: from.self, bytes }, delayMs * (1 + random.unit()))
       if (random.unit() < twiceShare)
         this.#deliver(to, topic, { from: from.self, bytes }, delayMs + random.unit() * 2_000)
     }
-    return recipients
+    return reached.size
   }
 
   #deliver(to: Host, topic: string, message: { from: PeerId; bytes: Uint8Array }, delayMs: number): void {
@@ -74,12 +73,13 @@ export class SimulatedGossip {
     this.#fabric.time.schedule(delayMs, () => to.clock.process(receive))
   }
 
-  /** The hosts that are reachable over any number of hops, each with the total delay. */
-  #reached(from: Host): Map<Host, number> {
+  /** The subscribers that are reachable over any number of hops, each with the total delay. */
+  #reached(from: Host, topic: string): Map<Host, number> {
     const delays = new Map([[from, 0]])
     for (const [host, delayMs] of delays) {
       for (const connection of this.#fabric.connectionsOf(host)) {
         const next = connection.other(host)
+        if (!this.#listeners.get(next)?.has(topic)) continue
         if (!connection.isWhole || delays.has(next) || !this.#fabric.reaches(host.machine, next.machine)) continue
         delays.set(next, delayMs + this.#fabric.delayMs(host.machine, next.machine))
       }

@@ -416,6 +416,9 @@ export class SharedRecords {
         this.#followers.add(follower)
         return () => this.#followers.delete(follower)
       },
+      watchBriefly(key, listener) {
+        return this.watch(key, listener)
+      },
       follow: (prefix, listener) => {
         const follower = { prefix, listener }
         this.#followers.add(follower)

@@ -128,7 +128,7 @@ export interface Peer {
   isUp: boolean
   /** Rejects when it crashes: nobody hears from calls that were running. */
   crashed: PromiseWithResolvers<never>
-  hears: Set<(message: { from: PeerId; bytes: Uint8Array }) => void>
+  hears: Map<string, (message: { from: PeerId; bytes: Uint8Array }) => void>
 }
 
 export interface ClusterOptions {
@@ -149,6 +149,10 @@ export class Cluster implements AsyncDisposable {
   readonly #random
   /** Calls that were made, by type of request. */
   readonly calls: { from: PeerId; to: PeerId; type: string; bytes: number }[] = []
+  /** The recipient of each gossip message. */
+  readonly gossiped: PeerId[] = []
+  /** How long a request is held up on its way. */
+  delayMs: (to: PeerId, type: string) => number = () => 0
   /** Answers of these are lost on their way back. */
   losesAnswer: (to: PeerId, type: string) => boolean = () => false
   lines: string[] = []
@@ -267,7 +271,7 @@ export class Cluster implements AsyncDisposable {
       loops: [],
       isUp: true,
       crashed: Promise.withResolvers<never>(),
-      hears: new Set(),
+      hears: new Map(),
     } as unknown as Peer
     this.peers.set(name, peer)
     const log = lineLog('debug', (line) => this.lines.push(`${this.clock.monotonicMs()} ${name}: ${line}`))
@@ -305,27 +309,28 @@ export class Cluster implements AsyncDisposable {
 
   #broadcast(peer: Peer): Broadcast {
     return {
-      publish: async (_topic, bytes) => {
+      publish: async (topic, bytes) => {
         let count = 0
         if (this.#options.gossip ?? true)
           for (const other of this.peers.values()) {
-            if (other === peer || !this.reaches(peer.id, other.id)) continue
+            if (other === peer || !other.hears.has(topic) || !this.reaches(peer.id, other.id)) continue
             count++
-            this.clock.timer(hopMs, () => {
-              for (const listen of other.hears) listen({ from: peer.id, bytes })
-            })
+            this.gossiped.push(other.id)
+            this.clock.timer(hopMs, () => other.hears.get(topic)?.({ from: peer.id, bytes }))
           }
         return count
       },
-      subscribe: (_topic, listen) => {
-        peer.hears.add(listen)
-        return () => peer.hears.delete(listen)
+      subscribe: (topic, listen) => {
+        peer.hears.set(topic, listen)
+        return () => peer.hears.delete(topic)
       },
     }
   }
 
   async #call(from: Peer, to: PeerId, request: Uint8Array, options: Parameters<Calls['call']>[2]): Promise<Uint8Array> {
     const type = decode<[string, unknown, { type: string }]>(request)[2].type
+    const delayMs = this.delayMs(to, type)
+    if (delayMs > 0) await new Promise((resolve) => this.clock.timer(delayMs, resolve))
     this.calls.push({ from: from.id, to, type, bytes: request.byteLength })
     await sleep(this.clock, hopMs, options?.signal)
     const isLost = async (): Promise<never> => {

@@ -30,8 +30,9 @@ test('a version that fits into no message does not block the keys queued before 
   }
   const clock = new VirtualClock()
   const membership = { view: () => ({ members: [] }) }
-  using gossip = new Gossip({ replica: { read }, broadcast, membership, clock, log: silentLog }, () => {})
-  for (const key of ['first', 'older', 'huge', 'newer']) gossip.announce(key)
+  const audience = { hasReported: () => true }
+  using gossip = new Gossip({ replica: { read }, audience, broadcast, membership, clock, log: silentLog }, () => {})
+  for (const key of ['first', 'older', 'huge', 'newer']) gossip.announce(key, ['b'])
   await clock.advance(5_000)
   assert.deepEqual(sent, ['first', 'newer', 'older'])
 })

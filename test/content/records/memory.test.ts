@@ -51,6 +51,6 @@ test('the gossip queue retains only keys', () => {
   const membership = { view: () => ({ members: [] }) }
   const replica = { read: () => undefined }
   using gossip = new Gossip({ replica, broadcast, membership, clock: new VirtualClock(), log: silentLog }, () => {})
-  const kept = keptAfter((key) => gossip.announce(key))
+  const kept = keptAfter((key) => gossip.announce(key, ['b']))
   assert.ok(kept < 1 << 20, `${kept} bytes are kept`)
 })

@@ -30,15 +30,14 @@ test('a repeated compare-and-set takes one request to each voter, and all replic
 test('a compare-and-set is gossiped only if a member has not stored it', async () => {
   await using cluster = await open('abc')
   await cluster.settled()
-  let news = 0
-  cluster.peer('b').hears.add(() => news++)
+  cluster.gossiped.length = 0
   await cluster.swap('all')
   await cluster.settled()
-  assert.equal(news, 0)
+  assert.deepEqual(cluster.gossiped, [])
   cluster.cut('a', 'c')
   await cluster.swap('two')
   await cluster.settled()
-  assert.deepEqual([news, cluster.records('a').pendingHints()], [1, 1])
+  assert.deepEqual([cluster.gossiped, cluster.records('a').pendingHints()], [['b'], 1])
 })
 
 test('a voter of an earlier release gets the copy in a second request', async () => {

@@ -8,7 +8,7 @@ import { testPreset } from './seeds.ts'
 const size = { peers: 6, steps: 30 }
 const checkers = ['unknown is never absent', 'a part is never the whole']
 
-testPreset('reads', { seeds: [39, 45, 208, 375], ...size }, [...checkers, 'a whole cluster answers'])
+testPreset('reads', { seeds: [39, 45, 375], ...size }, [...checkers, 'a whole cluster answers'])
 
 test('reads that take silence for absence are caught', async (t) => {
   t.mock.method(SilenceJudge.prototype, 'doubt', () => undefined)

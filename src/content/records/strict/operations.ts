@@ -221,7 +221,11 @@ export class StrictOperations {
     const partition = partitionOf(key)
     const mayReachAll = members.every(({ peer, liveness }) => liveness === 'alive' && rings.isOwner(partition, peer))
     if (mayReachAll && (await holders).length >= members.length) return
-    await peers.ask(owners.includes(membership.self) ? membership.self : owners[0]!, { type: 'announce', key })
+
+    const stored = mayReachAll ? await holders : undefined
+    const missing = stored && rings.owners(partition).filter((peer) => !stored.includes(peer))
+    const announcer = owners.includes(membership.self) ? membership.self : owners[0]!
+    await peers.ask(announcer, { type: 'announce', key, missing })
   }
 
   /** Writes with the protocol from before layouts, which is safe only while the membership does not change. */

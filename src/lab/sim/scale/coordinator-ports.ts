@@ -56,6 +56,7 @@ export function coordinatorPorts(
     follow: () => () => {},
     isInformed: () => true,
     watch: () => () => {},
+    watchBriefly: () => () => {},
   }
   const time = new ClusterTime(clock)
   const peers = new PinClient({ self, time, calls: () => calls, local: async (request) => answer(request) })

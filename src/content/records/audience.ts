@@ -1,0 +1,80 @@
+// Which members want to hear of the writes that this peer issues. Each member reports the prefixes that it watches
+// (watch-reports.ts). One that has not, such as a member of a release before 0.6.0, is assumed to watch everything.
+
+import type { Clock } from '../../base/clock.ts'
+import { Lru } from '../../base/lru.ts'
+import type { Member } from '../../core/member.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { recordLimits, recordTimes } from './limits.ts'
+import type { RecentWrite, Watched } from './messages.ts'
+
+/** The members that can receive gossip now. Storage machines lack the key for it. */
+export function listeningMembers(membership: Membership): Member[] {
+  const storage = membership.view().members.filter(({ isStorage }) => isStorage)
+  const isExcluded = (peer: PeerId): boolean => peer === membership.self || storage.some((one) => one.peer === peer)
+  return membership
+    .members()
+    .filter(({ peer, state, liveness }) => state !== 'left' && liveness !== 'dead' && !isExcluded(peer))
+}
+
+export class Audience {
+  readonly #membership: Membership
+  readonly #clock: Clock
+  readonly #watched = new Map<PeerId, Watched>()
+  /** For single keys, the members that await a change, each with the time at which that ends. */
+  readonly #awaited = new Lru<string, Map<PeerId, number>>(recordLimits.newsWaiting)
+  /** When the latest keys were written, for members whose report of a new watch is still on its way. */
+  readonly #writtenAtMs = new Lru<string, number>(recordLimits.perMessage)
+  /** The time of the newest write that `#writtenAtMs` has dropped. */
+  #forgottenAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(deps: { membership: Membership; clock: Clock }) {
+    this.#membership = deps.membership
+    this.#clock = deps.clock
+  }
+
+  /** Records a member's report, unless a later one has overtaken it. */
+  learn(peer: PeerId, watched: Watched): void {
+    const known = this.#watched.get(peer)
+    if (known?.run === watched.run && known.revision > watched.revision) return
+    this.#watched.set(peer, watched)
+  }
+
+  hasReported(peer: PeerId): boolean {
+    return this.#watched.has(peer)
+  }
+
+  /** Includes a member in the audience of one key for `recordTimes.awaitedMs`. */
+  addBriefly(peer: PeerId, key: string): void {
+    const untilMs = this.#clock.monotonicMs() + recordTimes.awaitedMs
+    const peers = this.#awaited.get(key) ?? new Map()
+    this.#awaited.set(key, peers.set(peer, untilMs))
+  }
+
+  /** Records that a key was written, and returns the members that want to hear of it. */
+  noteWrite(key: string): PeerId[] {
+    const nowMs = this.#clock.monotonicMs()
+    for (const [, atMs] of this.#writtenAtMs.set(key, nowMs)) this.#forgottenAtMs = atMs
+
+    const awaited = this.#awaited.peek(key)
+    const wants = (peer: PeerId): boolean => {
+      if ((awaited?.get(peer) ?? nowMs) > nowMs) return true
+      return this.#watched.get(peer)?.prefixes.some((prefix) => key.startsWith(prefix)) ?? true
+    }
+    return listeningMembers(this.#membership)
+      .map(({ peer }) => peer)
+      .filter(wants)
+  }
+
+  /** The keys under the prefixes that were written in the last `withinMs`. `more`: others may have been forgotten. */
+  recent(prefixes: readonly string[], withinMs: number): { recent: RecentWrite[]; more: boolean } {
+    const nowMs = this.#clock.monotonicMs()
+    const recent: RecentWrite[] = []
+    for (const [key, atMs] of this.#writtenAtMs) {
+      const ageMs = Math.floor(nowMs - atMs)
+      if (ageMs <= withinMs && prefixes.some((prefix) => key.startsWith(prefix))) recent.push([key, ageMs])
+    }
+    return { recent, more: prefixes.length > 0 && nowMs - this.#forgottenAtMs <= withinMs }
+  }
+}

@@ -1,0 +1,155 @@
+// Reports to every member which prefixes this peer watches, so that they send it those writes and no others
+// (audience.ts). A report is repeated until it is acknowledged. The answer names the keys that were written while the
+// report was on its way, so a watch has no gap at its start. It also has the member's own prefixes, which this peer
+// needs after a restart.
+
+import { backOffMs } from '../../base/backoff.ts'
+import type { Clock } from '../../base/clock.ts'
+import { codeOf, sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
+import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import { counted } from '../../core/units.ts'
+import { type Audience, listeningMembers } from './audience.ts'
+import { recordLimits, recordTimes } from './limits.ts'
+import type { Watched } from './messages.ts'
+import type { RecordsClient } from './peers.ts'
+import { expect } from './sync.ts'
+import type { Watchers } from './watchers.ts'
+
+interface ReportDeps {
+  membership: Membership
+  audience: Audience
+  watchers: Watchers
+  peers: RecordsClient
+  /** Reads a key and notifies its watchers. */
+  refresh: (key: string) => Promise<void>
+  clock: Clock
+  random: Random
+  log: Log
+}
+
+/** The state of the reports to one member. */
+interface Delivery {
+  acknowledged: number
+  failures: number
+  /** The earliest time of the next report. Infinity while one is on its way. */
+  dueMs: number
+}
+
+const runIdBytes = 6
+const utf8BytesPerCharacterMax = 4
+
+/** A bounded list of prefixes that matches at least the keys that the watched ones match. Pure. */
+export function reportedPrefixes(watched: readonly string[]): string[] {
+  const shortened = watched.map((prefix) =>
+    [...prefix].slice(0, limits.recordKeyBytesMax / utf8BytesPerCharacterMax).join(''),
+  )
+  if (shortened.length <= recordLimits.watchedPrefixesMax) return [...new Set(shortened)]
+
+  const firstSegments = new Set(shortened.map((prefix) => prefix.split('/')[0]!))
+  return firstSegments.size <= recordLimits.watchedPrefixesMax ? [...firstSegments] : ['']
+}
+
+export class WatchReporter extends WakeableWorker {
+  readonly name = 'reporting watches'
+  readonly #deps: ReportDeps
+  readonly #run: string
+  readonly #deliveries = new Map<PeerId, Delivery>()
+  /** The reported prefixes, each with the revision that added it, and the time of that. */
+  #prefixes = new Map<string, { revision: number; sinceMs: number }>()
+  #revision = 1
+
+  constructor(deps: ReportDeps) {
+    super()
+    this.#deps = deps
+    this.#run = Buffer.from(deps.random.bytes(runIdBytes)).toString('base64url')
+  }
+
+  get watched(): Watched {
+    return { run: this.#run, revision: this.#revision, prefixes: [...this.#prefixes.keys()] }
+  }
+
+  status(): string {
+    return `asks the members for the writes under ${counted(this.#prefixes.size, 'prefix', 'prefixes')}`
+  }
+
+  /** Sets the watched prefixes. */
+  update(watched: readonly string[]): void {
+    const prefixes = reportedPrefixes(watched)
+    if (prefixes.length === this.#prefixes.size && prefixes.every((prefix) => this.#prefixes.has(prefix))) return
+
+    const added = { revision: ++this.#revision, sinceMs: this.#deps.clock.monotonicMs() }
+    this.#prefixes = new Map(prefixes.map((prefix) => [prefix, this.#prefixes.get(prefix) ?? added]))
+    this.wake()
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    const { membership, clock } = this.#deps
+    const nowMs = clock.monotonicMs()
+    let nextMs = Number.POSITIVE_INFINITY
+
+    // A member that returns need not wait for the back-off that its absence has caused.
+    for (const [peer, delivery] of this.#deliveries)
+      if (membership.member(peer)?.liveness === 'dead' && Number.isFinite(delivery.dueMs)) delivery.dueMs = nowMs
+
+    for (const { peer } of listeningMembers(membership)) {
+      const delivery = this.#deliveries.get(peer) ?? { acknowledged: 0, failures: 0, dueMs: nowMs }
+      this.#deliveries.set(peer, delivery)
+      if (delivery.acknowledged === this.#revision) continue
+
+      // Not awaited: a slow member must not delay the next report to the others.
+      if (delivery.dueMs <= nowMs) void this.#deliver(peer, delivery, signal)
+      nextMs = Math.min(nextMs, delivery.dueMs)
+    }
+    return { next: 'later', delayMs: nextMs - nowMs }
+  }
+
+  async #deliver(peer: PeerId, delivery: Delivery, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps
+    const revision = this.#revision
+    delivery.dueMs = Number.POSITIVE_INFINITY
+
+    try {
+      await this.#report(peer, delivery.acknowledged, signal)
+      delivery.acknowledged = revision
+      delivery.failures = 0
+      delivery.dueMs = clock.monotonicMs()
+    } catch (error) {
+      log.debug(`could not tell ${peer} which records this peer watches: ${sentenceOf(error)}`)
+      // A release before 0.6.0 refuses the request, and gossips its writes to everybody.
+      if (codeOf(error) === 'RECORD_INVALID') delivery.acknowledged = revision
+      delivery.dueMs = clock.monotonicMs() + backOffMs(++delivery.failures, recordTimes.reportRetry)
+    }
+    this.wake()
+  }
+
+  async #report(peer: PeerId, acknowledged: number, signal: AbortSignal): Promise<void> {
+    const { peers, audience, watchers, refresh, clock } = this.#deps
+    const timeoutMs = recordTimes.recordMs
+    const sentMs = clock.monotonicMs()
+    const added = [...this.#prefixes].filter(([, { revision }]) => revision > acknowledged)
+    const earliestMs = Math.min(sentMs, ...added.map(([, { sinceMs }]) => sinceMs))
+
+    const request = {
+      type: 'watch',
+      watched: this.watched,
+      added: added.map(([prefix]) => prefix),
+      withinMs: Math.ceil(sentMs - earliestMs) + timeoutMs,
+    } as const
+    const answer = expect(await peers.ask(peer, request, { signal, timeoutMs }), 'watched')
+    audience.learn(peer, answer.watched)
+    if (answer.more) watchers.gaps.emit('likely')
+
+    // A write happened at least its age before the answer arrived, whatever the two clocks show.
+    const answeredMs = clock.monotonicMs()
+    for (const [key, ageMs] of answer.recent) {
+      signal.throwIfAborted()
+      const mayBeMissed = added.some(([prefix, { sinceMs }]) => key.startsWith(prefix) && answeredMs - ageMs >= sinceMs)
+      if (mayBeMissed) await refresh(key)
+    }
+  }
+}
