@@ -1,7 +1,8 @@
 // Announces to the DHT the roots that this peer provides, and renews the provider records before they expire. The roots
 // are kept in a durable table and processed by region of the keyspace (see sweep.ts); new roots take a faster path
 // (new-roots.ts). The number of lookups is bounded by the size of the network, however many roots there are, and a
-// restart resumes where the last run stopped.
+// restart resumes where the last run stopped. Members of a cluster need neither lookups nor the faster path
+// (cluster-servers.ts).
 //
 // The announcer does not check that the blocks are stored. Withdrawing a root only stops its renewal: the servers'
 // records expire 48 hours after the last announcement.
@@ -17,6 +18,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Dht, Table } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { counted, formatTime } from '../../core/units.ts'
+import { type Batch, batchFor, type ClusterDeps, clusterRegion } from './cluster-servers.ts'
 import { type ExploreDeps, explore, type Region } from './explore.ts'
 import { Follower, type Following } from './follower.ts'
 import { isWithin, positionOf, positionOfPeer, prefixOf, startOf } from './keyspace.ts'
@@ -31,6 +33,8 @@ export interface AnnouncerDeps extends ExploreDeps {
   table: Table
   /** Enables follower.ts. Only the open network needs it: members find holders through the cluster's records. */
   following?: Following | undefined
+  /** Set in a private network. */
+  cluster?: ClusterDeps | undefined
   log: Log
 }
 
@@ -69,9 +73,16 @@ export async function openAnnouncer(ports: AnnouncerDeps): Promise<Announcer> {
   const phase = startOf(prefixOf(positionOfPeer(deps.self)))
   const worker = new AnnouncingWorker(deps, { roots, phase })
   const newRoots = new NewRoots(deps, { roots, phase })
+  let batch: Batch | undefined
   const add = async (key: Uint8Array) => {
     const position = positionOf(key)
     const nowMs = deps.clock.nowMs()
+    if (deps.cluster && deps.dht.size() > 0) {
+      batch = batchFor(batch, Math.floor(nowMs))
+      if (await roots.add(key, position, batch.dueMs)) worker.wake()
+      return
+    }
+
     // Round due times, so that roots added in quick succession reach each server in one batch. Without servers, round
     // more coarsely, or the backlog would have a separate due time for every second.
     const periodMs = Math.floor(nowMs / routingTimes.newRootMs) * routingTimes.newRootMs
@@ -169,14 +180,19 @@ class AnnouncingWorker extends WakeableWorker {
   }
 
   async #regionAround({ key, position }: Root, signal: AbortSignal): Promise<Region> {
-    const { clock } = this.#deps
+    const { clock, cluster } = this.#deps
+    const members = cluster && clusterRegion(cluster)
+    if (members) return members
+
     const known = this.#explored
     const isFresh = known && clock.monotonicMs() - known.atMs < routingTimes.regionFreshMs
     if (isFresh && isWithin(position, known.region.prefix)) return known.region
     const isAlone = (prefix: string) => this.#roots.dueWithin(prefix, clock.nowMs(), 2).length < 2
     const region = await explore(this.#deps, key, isAlone, { signal })
     // Cache the region for the next roots, unless it covers only this root (its prefix is then a whole position).
-    if (region.prefix.length <= routingLimits.exploreBitsMax) this.#explored = { region, atMs: clock.monotonicMs() }
+    // A lone member explores again for each batch, so that a hub that has just connected gets the next one.
+    if (!cluster && region.prefix.length <= routingLimits.exploreBitsMax)
+      this.#explored = { region, atMs: clock.monotonicMs() }
     return region
   }
 

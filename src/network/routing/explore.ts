@@ -14,7 +14,7 @@ import type { Dht } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { type Prefix, positionOf, positionOfPeer, prefixOf, preimageOf, siblingOf } from './keyspace.ts'
 import { routingLimits } from './limits.ts'
-import { countWithin, coveredBy, restOf, type Server } from './sweep.ts'
+import { countWithin, coveredBy, restOf, type Server, type Spread } from './sweep.ts'
 
 export interface Region {
   /** The subtree for whose keys `servers` includes the nearest servers. */
@@ -22,6 +22,8 @@ export interface Region {
   /** The subtree that determines when these keys are renewed (see `nextSlotMs`). */
   slot: Prefix
   servers: Map<PeerId, Server>
+  /** By default a record goes to the `limits.dhtReplicas` nearest servers. */
+  spread?: Spread
 }
 
 export interface ExploreDeps {

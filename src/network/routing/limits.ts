@@ -6,6 +6,8 @@ const MiB = 1024 ** 2
 export const routingLimits = {
   /** Cached DHT servers (about 500 bytes each), to which new roots can be announced without a lookup. */
   serversKnownMax: 10_000,
+  /** Members that store each provider record of a cluster. Hubs store all of them. */
+  clusterReplicas: 3,
   /** New roots queued to be announced individually, with one lookup each. People share only a few things at a time. */
   newRootsMax: 8,
   /** Roots announced at a time to the servers of one region of the keyspace: some 600 KB for each server. */
@@ -42,6 +44,8 @@ export const routingTimes = {
   announceEveryMs: 22 * 3_600_000,
   /** The time allowed for announcing a new root individually. After that it is announced with its region. */
   newRootMs: 30_000,
+  /** The pause between a member's batches of new roots. */
+  batchPause: { firstMs: 250, mostMs: 8_000 },
   /** Delay before a root that too few servers accepted is announced again. Doubled each time. */
   announceRetryFirstMs: 30_000,
   /** Longest wait before a failed announcement is retried. */

@@ -45,7 +45,7 @@ export async function sendProviderRecords(
   { roots, region }: { roots: Root[]; region: Region },
   { atATime, phase, signal, told = new Set() }: SendOptions,
 ): Promise<SendResult> {
-  const { rootsOf, wanted } = assign(roots, [...region.servers.values()])
+  const { rootsOf, wanted } = assign(roots, [...region.servers.values()], region.spread)
   const reached = new Map<Root, number[]>(roots.map((root) => [root, []]))
   let records = 0
   const failed: Server[] = []

@@ -77,17 +77,27 @@ export interface Assignment {
   wanted: number
 }
 
-/** Gives each root to the servers nearest to it. */
-export function assign(roots: Root[], servers: Server[]): Assignment {
+export interface Spread {
+  /** How many of the nearest servers get a root. */
+  replicas: number
+  /** Servers that get every root. */
+  indexes: readonly Server[]
+}
+
+const kademliaSpread: Spread = { replicas: limits.dhtReplicas, indexes: [] }
+
+/** Gives each root to the servers nearest to it, and to the indexes. */
+export function assign(roots: Root[], servers: Server[], { replicas, indexes }: Spread = kademliaSpread): Assignment {
   const rootsOf = new Map<Server, Root[]>()
   for (const root of roots) {
-    for (const server of nearest(servers, root.position)) {
+    const near = nearest(servers, root.position).slice(0, replicas)
+    for (const server of new Set([...near, ...indexes])) {
       const roots = rootsOf.get(server)
       if (roots) roots.push(root)
       else rootsOf.set(server, [root])
     }
   }
-  return { rootsOf, wanted: Math.min(servers.length, limits.dhtReplicas) }
+  return { rootsOf, wanted: Math.min(servers.length, replicas) }
 }
 
 /**

@@ -14,7 +14,15 @@ import type { Aliases } from '../../content/store/aliases.ts'
 import { membersOnly } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { PendingWrites } from '../../core/pending-writes.ts'
-import type { BlockStore, Dht, FindProviders, LinksOf, Table, TransactionalTable } from '../../core/ports.ts'
+import type {
+  BlockStore,
+  Dht,
+  FindProviders,
+  LinksOf,
+  Membership,
+  Table,
+  TransactionalTable,
+} from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { SealedBlocks } from '../../folders/private/sealed-blocks.ts'
 import { type Exchange, openExchange } from '../../network/exchange/exchange.ts'
@@ -132,7 +140,7 @@ export async function assemble(ports: Ports, settings: Settings): Promise<Compon
     },
   )
   scope.use(exchange)
-  const { announcer, ipns, workers } = await openPublishing(ports, settings)
+  const { announcer, ipns, workers } = await openPublishing(ports, settings, circles.readable.membership)
   const roots = announced(ports.roots, announcer)
   const kept = { ...ports, ...circles.readable, records, roots, fetcher: exchange, table: tables.pins }
   const deps = { ...kept, openCalls: cluster.openCalls, provide: providing(ports.roots, announcer) }
@@ -202,14 +210,16 @@ async function openFetching(
 }
 
 async function openPublishing(
-  { dht, tables, signer, clock, random, log, publicPins }: Ports,
+  { dht, network, tables, signer, clock, random, log, publicPins }: Ports,
   settings: Settings,
+  membership: Membership,
 ): Promise<Pick<Components, 'announcer' | 'ipns'> & { workers: Worker[] }> {
   const deps = { dht, signer, self: signer.self, clock, random, log }
   const ipns = new Ipns({ ...deps, table: tables.ipns, mayRenew: publicPins?.hasPath })
   const servers = settings.private ? undefined : dht.watch
   const following = servers && { servers, followName: (signal: AbortSignal) => ipns.follow(signal) }
-  const opened = await openAnnouncer({ ...deps, table: tables.announcements, following })
+  const cluster = settings.private ? { membership, network } : undefined
+  const opened = await openAnnouncer({ ...deps, table: tables.announcements, following, cluster })
   const announcer = publicPins?.guard(opened) ?? opened
   return { announcer, ipns, workers: [announcer.worker, announcer.newRoots, announcer.follower ?? [], ipns].flat() }
 }
