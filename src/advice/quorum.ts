@@ -18,17 +18,22 @@ export interface Absence {
   count: number
   /** Their names, as a list for people to read. */
   names: string
+  /** The names of those that are still listed as online. */
+  online: string
   presence: PresenceCause | undefined
 }
 
-export function startAbsent({ count, names, presence }: Absence): string {
+export function startAbsent({ count, names, online, presence }: Absence): string {
   if (count === 0) return `try again in a moment; '${commands.recover()}' says whether a majority is lost`
   const forget =
     count === 1
       ? `it is gone for good, run '${commands.forget(names)}'`
       : `they are gone for good, run '${commands.forget('MACHINE')}' for each`
   const hint = presence ? `. ${presenceHints[presence]}` : ''
-  return `start ${names}, or if ${forget} and then '${commands.recoverAcceptLoss()}'${hint}`
+  const first =
+    online &&
+    `try again, and check the network and the load: this machine still lists ${online} as online. If that changes, `
+  return `${first}start ${names}, or if ${forget} and then '${commands.recoverAcceptLoss()}'${hint}`
 }
 
 /** The advice when a majority is lost for good. `allSleep`: all members that offer space are often off. */

@@ -90,6 +90,15 @@ test('an isolated write reports one of three copies, and reaches the others late
   }
 })
 
+test('a refusal blames the network first for members that are listed as online', async () => {
+  await using cluster = await Cluster.of(['a', 'b', 'c'], { notices: false })
+  await cluster.run(cluster.records('a').put('k', bytes('yes'), { strict: true }))
+  cluster.partition(['a'], ['b', 'c'])
+
+  const refused = cluster.run(cluster.records('a').put('k', bytes('no'), { strict: true }))
+  await assert.rejects(refused, /answered[^;]*; try again, and check the network .* still lists .* as online/)
+})
+
 test('a refusal names the operation, and suggests only options not yet tried', async () => {
   await using cluster = await Cluster.of(['a', 'b', 'c'], { notices: true })
   cluster.partition(['a'], ['b', 'c'])

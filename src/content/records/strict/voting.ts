@@ -90,6 +90,7 @@ export function absenceAdvice({ membership, labels }: AdviceDeps, peers: readonl
   return quorumAdvice.startAbsent({
     count: absent.length,
     names: labels.list(absent.map(({ peer }) => peer)),
+    online: labels.list(absent.flatMap(({ peer, liveness }) => (liveness === 'alive' ? peer : []))),
     presence: presenceCause(membership.view(), absent),
   })
 }
