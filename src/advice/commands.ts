@@ -79,6 +79,7 @@ export const inviteStorageOnce = (zone: string): string =>
 export const inviteToZone = command('invite', '--zone', 'NAME')
 export const join = command('join')
 export const leave = command('leave')
+export const leaveKeepKeys = command('leave', '--keep-keys')
 export const forget = command('forget')
 export const members = command('members')
 export const membersJson = command('members', '--json')

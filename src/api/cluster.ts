@@ -8,6 +8,7 @@ import { type Role, roles } from '../core/rights.ts'
 import { addresses } from './content.ts'
 import { finding } from './findings.ts'
 import { converted } from './folder-conversion.ts'
+import { endingKeys } from './keys.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
 import { unpinned, zoneWarning } from './pins.ts'
 import {
@@ -183,6 +184,8 @@ const left = object({
   short: optional(count('pins and folders for which too few members are left to hold all wanted copies')),
   unshared: optional(list(finding, 'changes that could not be handed off, and stay on this machine only')),
   unpinned,
+  endingKeys,
+  keptKeys: optional(list(text(), 'the names of the access keys that another admin has taken over')),
 })
 export type Left = TypeOf<typeof left>
 
@@ -219,6 +222,7 @@ export const clusterOperations = {
     path: 'leave',
     summary: 'Hand off all data and leave the cluster',
     allows: 'manage',
+    options: { keepKeys: optional(flag('hand the access keys that would end to another admin; only on an admin')) },
     result: left,
   }),
   forget: operation({

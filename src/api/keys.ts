@@ -26,6 +26,14 @@ const fields = {
 const key = object(fields)
 export type KeyInfo = TypeOf<typeof key>
 
+const endingKey = object({
+  name: text(),
+  id: text(),
+  mayBeKept: flag('false for an admin key and a paired device, which work only on the machine that made them'),
+})
+export type EndingKey = TypeOf<typeof endingKey>
+export const endingKeys = optional(list(endingKey, "the access keys that end with this machine's membership"))
+
 export const keyOperations = {
   create: operation({
     path: 'key/create',

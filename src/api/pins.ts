@@ -3,6 +3,7 @@
 
 import type { PeerId } from '../core/peer.ts'
 import { byRef, copiesReport, keeping } from './content.ts'
+import { endingKeys } from './keys.ts'
 import { allowPartial } from './listing.ts'
 import { type OptionsOf, operation } from './operation.ts'
 import { count, flag, list, nullable, number, object, optional, record, type TypeOf, text, word } from './schema.ts'
@@ -125,6 +126,7 @@ export const preview = object({
   byPeer: record(count(), 'bytes per receiving member'),
   short: count('pins that would be under-replicated'),
   unpinned,
+  endingKeys,
   warning: zoneWarning,
   unreached: list(text<PeerId>(), 'members that did not report their pins; the totals may be incomplete'),
 })

@@ -1,6 +1,7 @@
 // The flags for a pin's replication and expiry, and the formatting of a pin as one line or in detail. src/api/pins.ts
 // explains the fields.
 
+import * as commands from '../advice/commands.ts'
 import * as contentAdvice from '../advice/content.ts'
 import type { KeepOptions } from '../api/content.ts'
 import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
@@ -153,8 +154,17 @@ export function previewText(preview: PreviewInfo): string {
     lines.push(
       `  ${counted(short, 'pin')} will have fewer copies than wanted: too few machines would remain to store them`,
     )
+  if (preview.endingKeys) lines.push(`  ${endingKeysText(preview)}`)
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
+}
+
+export function endingKeysText({ change, endingKeys = [] }: PreviewInfo): string {
+  const names = endingKeys.map(({ name, mayBeKept }) => (mayBeKept ? name : `${name} (cannot be kept)`))
+  const remedy = change === 'leave' ? commands.leaveKeepKeys() : commands.keyKeep('NAME')
+  const advice = endingKeys.some(({ mayBeKept }) => mayBeKept) ? `; an admin keeps them with '${remedy}'` : ''
+
+  return oneLine(`these access keys will stop working: ${names.join(', ')}${advice}`)
 }
 
 export function unpinnedWarning({ blocks, bytes }: NonNullable<PreviewInfo['unpinned']>): string {

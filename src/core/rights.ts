@@ -53,6 +53,7 @@ const table = {
   createAdminKey: { least: 'admin', text: 'create an admin key' },
   removeOthersKey: { least: 'admin', text: "remove another machine's key" },
   keepOthersKey: { least: 'admin', text: 'reactivate an access key', operation: 'keys.keep' },
+  handOverKeys: { least: 'admin', text: 'keep its access keys when it leaves', operation: 'leave', option: 'keepKeys' },
   dismissProblem: { least: 'admin', text: 'dismiss a problem', operation: 'alerts.dismiss' },
   removeFolder: { least: 'admin', text: 'remove a folder', writes: /^folder-ended\//, removes: /^folder\// },
   restoreFolder: { least: 'admin', text: 'restore a folder from the trash' },

@@ -2,14 +2,14 @@
 // All need a running peer.
 
 import * as commands from '../../advice/commands.ts'
-import type { MemberInfo, RoleChanged } from '../../api/cluster.ts'
+import type { Left, MemberInfo, RoleChanged } from '../../api/cluster.ts'
 import { systemClock } from '../../base/clock.ts'
 import { formatSize, formatTime, givenSize } from '../../core/units.ts'
 import { spanText } from '../../peer/health/problems/problem.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { unpinnedWarning } from '../pin-text.ts'
+import { endingKeysText, unpinnedWarning } from '../pin-text.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, and '${commands.keyCreate('NAME')}' makes a new one`
@@ -29,27 +29,7 @@ export const registerMembers: Register = (parent) => {
     }),
   })
   registerRole(parent)
-  define(parent, {
-    name: 'leave',
-    summary: 'hand off all data to the other members and leave the cluster; the machine can rejoin later',
-    examples: [
-      'potluck status --preview leave     show what would be copied',
-      'potluck leave',
-      'potluck leave --timeout 10m',
-    ],
-    action: onPeer(async ({ peer, output, signal }) => {
-      const left = await peer.leave({ signal, onProgress: output.progress })
-      await output.result(left, 'left: the other members now have all the data that this machine stored for them')
-      output.say(accessKeysEnded)
-      for (const { message } of left.unshared ?? [])
-        output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
-      if (left.unpinned) output.say(unpinnedWarning(left.unpinned))
-      if (left.short)
-        output.say(
-          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run '${commands.invite()}' on one of them to add a machine`,
-        )
-    }),
-  })
+  registerLeave(parent)
   define(parent, {
     name: 'forget',
     args: '<peer>',
@@ -77,6 +57,45 @@ export const registerMembers: Register = (parent) => {
       output.say(accessKeysEnded)
     }),
   })
+}
+
+const registerLeave: Register = (parent) =>
+  define(parent, {
+    name: 'leave',
+    summary: 'hand off all data to the other members and leave the cluster; the machine can rejoin later',
+    flags: [['--keep-keys', 'on an admin: hand the access keys that would end to another admin']],
+    examples: [
+      'potluck status --preview leave     show what would be copied, and which keys would end',
+      'potluck leave',
+      'potluck leave --timeout 10m',
+    ],
+    action: onPeer(async ({ peer, output, signal }, _, { keepKeys }) => {
+      // The preview is only for the warning. If it fails, `leave` reports the cause.
+      const preview = keepKeys ? undefined : await peer.status({ preview: 'leave', signal }).catch(() => undefined)
+      if (preview?.endingKeys) output.say(`warning: ${endingKeysText(preview)}`)
+
+      const left = await peer.leave({ ...(keepKeys === true && { keepKeys }), signal, onProgress: output.progress })
+      await output.result(left, 'left: the other members now have all the data that this machine stored for them')
+
+      for (const line of keyLines(left)) output.say(line)
+      for (const { message } of left.unshared ?? [])
+        output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
+      if (left.unpinned) output.say(unpinnedWarning(left.unpinned))
+      if (left.short)
+        output.say(
+          `too few members remain for all wanted copies of ${left.short === 1 ? '1 pin or folder' : `${left.short} pins and folders`}; run '${commands.invite()}' on one of them to add a machine`,
+        )
+    }),
+  })
+
+function keyLines({ keptKeys, endingKeys = [] }: Left): string[] {
+  const kept = keptKeys && `another admin has taken over these access keys: ${keptKeys.join(', ')}`
+  const ended = endingKeys.map(({ name, mayBeKept }) => {
+    const advice = mayBeKept ? `; '${commands.keyKeep(name)}' on an admin reactivates it` : ''
+    return `the access key ${name} has ended${advice}`
+  })
+
+  return [kept ?? accessKeysEnded, ...ended].map(oneLine)
 }
 
 const registerRole: Register = (parent) =>

@@ -2,7 +2,7 @@
 
 import { timingSafeEqual } from 'node:crypto'
 import type { UiOptions } from '../../api/devices.ts'
-import type { KeyInfo } from '../../api/keys.ts'
+import type { EndingKey, KeyInfo } from '../../api/keys.ts'
 import type { PeerKeys } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -11,7 +11,7 @@ import { Lru } from '../../base/lru.ts'
 import type { Random } from '../../base/random.ts'
 import { Turns } from '../../base/turns.ts'
 import { RecordsError } from '../../content/records/errors.ts'
-import type { Found } from '../../content/records/types.ts'
+import type { Found, PutOptions } from '../../content/records/types.ts'
 import type { Store } from '../../content/store/open.ts'
 import { CoreError, sha256 } from '../../core/block.ts'
 import {
@@ -25,9 +25,11 @@ import {
   requireConclusive,
 } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { requireRight } from '../../core/rights.ts'
 import { timeOf } from '../../core/units.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
+import { levelIn } from '../../network/rights/state.ts'
 import { isPrivateId } from '../../network/rights/statement.ts'
 import { isMachineName } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
@@ -198,6 +200,49 @@ export class AccessKeys implements PeerKeys {
       return { ...info, changed: true }
     })
 
+  /** The working keys that would end if this machine left, or another were forgotten. */
+  async endingWith(peer: PeerId, options: Abortable): Promise<Concluded<EndingKey[]>> {
+    const { ledger, members } = this.#deps.needMember()
+    if (ledger.roleOf(members.self) === 'storage') return []
+
+    // Without roles, a machine that leaves keeps its grants.
+    const losesGrants = ledger.hasRoles || peer !== members.self
+    const isRead = (folder: string): boolean => isPrivateId(folder) && levelIn(ledger.state, folder, peer) !== 'none'
+    const ends = ({ key, maker }: Known): boolean =>
+      maker === peer || (losesGrants && key.folders?.some(isRead) === true)
+
+    return mapRead(await this.#all(options), (all) =>
+      all
+        .filter((known) => ends(known) && !this.#endingOf(known))
+        .map(({ id, key }) => ({ name: key.name, id, mayBeKept: !key.isAdmin && !key.isDevice }))
+        .sort((a, b) => a.name.localeCompare(b.name)),
+    )
+  }
+
+  /** Becomes the maker of a working key, for a leaving admin. False if the key's rights would change. */
+  readonly inherit = (id: string, from: PeerId, options: Abortable): Promise<boolean> =>
+    this.#deps.operations.run(options, async (signal) => {
+      const { records, ledger, members } = this.#deps.needMember()
+      const found = requireConclusive(await records.get(keyPrefix + id, { r: 'quorum', signal }))
+      const known = knownIn(found)
+      if (!known || known.key.isAdmin || known.key.isDevice) return false
+
+      const grant = this.#grantOf(known)
+      if (typeof grant === 'string') return false
+
+      const { key, maker } = await withPlainIds(this.#deps.needFolders, known, { signal })
+      const differs = (folder: string): boolean =>
+        levelIn(ledger.state, folder, maker) !== levelIn(ledger.state, folder, members.self)
+      if (!onlyReads(key) && key.folders?.filter(isPrivateId).some(differs)) return false
+
+      const earlier = key.handedOverBy?.filter((peer) => peer !== from) ?? []
+      const terms = { ...key, isKept: true, handedOverBy: [...earlier, from].slice(-limits.membersMax) }
+      // With the context, a concurrent removal of the key stays in force.
+      await this.#add(terms, signal, grant.secret, { context: found.context, w: 'quorum' })
+      this.#cache().delete(id)
+      return true
+    })
+
   /** The keys that have stopped working without being removed. Reads no records unless a machine has lost a right. */
   async ended(options: Abortable): Promise<EndedKey[]> {
     const { ledger, members } = this.#deps.needMember()
@@ -335,7 +380,10 @@ export class AccessKeys implements PeerKeys {
     const { ledger, keys, envelopes, members } = this.#deps.needMember()
     if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
     if (ledger.roleOf(members.self) === 'storage') return 'storage'
-    return grantOf({ state: ledger.state, keys, envelopes, self: members.self }, known)
+
+    const hasDeparted = (peer: PeerId): boolean =>
+      !members.isForgotten(peer) && members.member(peer)?.state !== 'joined'
+    return grantOf({ state: ledger.state, keys, envelopes, self: members.self, hasDeparted }, known)
   }
 
   #infoOf(known: Known): KeyInfo {
@@ -393,6 +441,7 @@ export class AccessKeys implements PeerKeys {
     terms: KeyTerms & Partial<StoredKey>,
     signal: AbortSignal,
     secret = newSecret(this.#deps.random),
+    options: PutOptions = {},
   ): Promise<KeyInfo & { secret: string }> {
     const { records, keys, envelopes, members } = this.#deps.needMember()
     let sealed: Uint8Array = Buffer.from(secret)
@@ -404,11 +453,12 @@ export class AccessKeys implements PeerKeys {
       isAppendOnly: undefined,
       isAdmin: undefined,
       isKept: undefined,
+      handedOverBy: undefined,
       isApi: undefined,
       ...terms,
       secret: sealed,
     }
-    await records.put(keyPrefix + id, storedKeys.encode(key), { signal })
+    await records.put(keyPrefix + id, storedKeys.encode(key), { ...options, signal })
     return { ...this.#infoOf({ id, key, maker: members.self, atMs: this.#deps.clock.nowMs() }), secret }
   }
 }

@@ -8,7 +8,7 @@ import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import type { FolderKey } from '../../core/sealed.ts'
-import { bytes, flag, list, map, maybe, message, type TypeOf, text } from '../../core/shapes.ts'
+import { bytes, flag, list, map, maybe, message, peerId, type TypeOf, text } from '../../core/shapes.ts'
 import type { FolderKeys } from '../../network/rights/keys.ts'
 import { recipientsIn } from '../../network/rights/keys.ts'
 import { levelIn, roleIn, type State } from '../../network/rights/state.ts'
@@ -44,6 +44,8 @@ const stored = map('access key', {
   isKept: maybe(flag),
   /** A key for the remote API has `isKept` set too, so that no release gives it an admin's rights. */
   isApi: maybe(flag),
+  /** The admins that handed the key over as they left. Their departure does not end a key for private folders. */
+  handedOverBy: maybe(list('list of members', peerId, limits.membersMax)),
   /** The IDs of the plain folders among `folders`. Absent before potluck 0.6.0. */
   plainIds: maybe(
     list(
@@ -111,6 +113,8 @@ interface Rights {
   keys: Pick<FolderKeys, 'keyFor' | 'held'>
   envelopes: Pick<Envelopes, 'open'>
   self: PeerId
+  /** True for a machine that is leaving or has left by itself, and was not forgotten. */
+  hasDeparted?: (peer: PeerId) => boolean
 }
 
 export interface Known {
@@ -138,22 +142,33 @@ export type Refusal = keyof typeof refusals
 
 /** Decrypts the secret. `isExposed`: a former reader of one of the key's private folders may know it too. */
 export function secretOf(
-  { state, keys, envelopes, self }: Rights,
+  { state, keys, envelopes, self, hasDeparted }: Rights,
   { id, key }: Known,
 ): { text: string; isExposed: boolean } | 'unreadable' | 'damaged' {
   let secret: Uint8Array | undefined = key.secret
   let isExposed = false
+  const trusted = key.handedOverBy?.filter((peer) => hasDeparted?.(peer)) ?? []
   for (const folder of (key.folders ?? []).filter(isPrivateId).reverse()) {
     const used: FolderKey | undefined =
       secret && levelIn(state, folder, self) !== 'none' ? keys.keyFor(folder, secret) : undefined
     if (!used || !secret) return 'unreadable'
     const holders = keys.held(folder).find((one) => one.key.id === used.id)?.holders
-    isExposed ||= !holders?.isSubsetOf(new Set(recipientsIn(state, folder)))
+    isExposed ||= !holders?.isSubsetOf(new Set([...recipientsIn(state, folder), ...withPapers(state, folder, trusted)]))
     secret = used.open(secret)?.plain
   }
   if (key.isAdmin) secret &&= envelopes.open(secret, adminKeyContext)
   const text = Buffer.from(secret ?? []).toString()
   return idOf(text) === id ? { text, isExposed } : 'damaged'
+}
+
+/** The machines that were not revoked, with their recovery keys and kits. */
+function withPapers(state: State, folder: string, trusted: readonly PeerId[]): PeerId[] {
+  const machines = trusted.filter((peer) => state.folders.get(folder)?.readers.get(peer)?.level !== 'none')
+  const isListed = (peer: PeerId): boolean => machines.includes(peer)
+  const recovery = [...(state.folders.get(folder)?.recovery ?? [])].filter(([, owner]) => isListed(owner))
+  const kits = [...state.kits.values()].filter(({ isRevoked, sponsors }) => !isRevoked && sponsors.some(isListed))
+
+  return [...machines, ...recovery.map(([key]) => key), ...kits.map(({ key }) => key)]
 }
 
 /** The grant, or why the key does not work on this machine. */

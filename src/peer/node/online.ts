@@ -44,6 +44,7 @@ import type { assemble, Components, Ports } from './assemble.ts'
 import { type BucketAnswers, type BucketProtocols, openBucketProtocols } from './bucket-protocols.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { formerRightsTable } from './former-rights.ts'
+import { answerKeyHandover, type InheritKey, keyHandoverProtocol } from './key-handover.ts'
 import { KnownHubs } from './known-hubs.ts'
 import { answerLinkLists, linkListProtocol, type PlainLink } from './link-lists.ts'
 import { answerTries, tryProtocol } from './link-tries.ts'
@@ -75,6 +76,7 @@ export interface OnlineDeps extends ActivityDeps {
   beforeSnapshot?: BeforeSnapshot
   plainLinks?: () => PlainLink[]
   isExposed?: IsExposed
+  inheritKey?: InheritKey
   observer?: Observer
   served?: BucketAnswers
   /** The settings that were given when the peer was opened, which config.json may not have. */
@@ -141,6 +143,7 @@ export interface Online extends AsyncDisposable {
   readonly linkLists: Calls
   /** Asks members whether the loss of a zone would lose data. */
   readonly zoneRisks: Calls
+  readonly keyHandovers: Calls
   /** Exchanges problems with members. */
   readonly problemCalls: Calls
   /** The hubs that this peer queries for providers. */
@@ -262,13 +265,16 @@ function runStoreWorkers(
 }
 
 async function openQuestions(
-  { clock, plainLinks, isExposed }: OnlineDeps,
-  { openCalls, ledger }: Components,
+  { clock, plainLinks, isExposed, inheritKey }: OnlineDeps,
+  { openCalls, ledger, members }: Components,
   scope: Scope,
-): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks'>> {
+): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers'>> {
   return {
     linkTries: scope.use(await openCalls({ protocol: tryProtocol, answer: answerTries({ fetch: fetchLate, clock }) })),
     linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
+    keyHandovers: scope.use(
+      await openCalls({ protocol: keyHandoverProtocol, answer: answerKeyHandover({ ledger, members }, inheritKey) }),
+    ),
     zoneRisks: scope.use(await openCalls({ protocol: zoneRiskProtocol, answer: answerZoneRisk(ledger, isExposed) })),
   }
 }

@@ -29,6 +29,7 @@ import { listDirectory } from '../../content/files/read/list.ts'
 import { readFile } from '../../content/files/read/read.ts'
 import { resolvePath } from '../../content/files/read/resolve.ts'
 import { Activities } from '../../core/activities.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { LinksOf, Passing } from '../../core/ports.ts'
 import { fetchingAndWriting } from '../../core/progress.ts'
@@ -62,13 +63,14 @@ import { OnlineLifecycle } from '../node/online-lifecycle.ts'
 import { unpinnedData } from '../node/unpinned.ts'
 import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
 import { add } from './adding.ts'
-import { beforeSnapshot, publishPending } from './barrier.ts'
+import { beforeSnapshot } from './barrier.ts'
 import { importContent, rootOf, type Source, writeContent } from './content.ts'
 import { Dag } from './dag.ts'
 import { peerDisks } from './disks.ts'
 import { attributesOfRef, peerFolders, withPlaces } from './folders/folders.ts'
 import { Operations } from './in-flight.ts'
 import { invitation } from './invited.ts'
+import { leave } from './leaving.ts'
 import { Live, pollersOf } from './live.ts'
 import { peerNames } from './names.ts'
 import { manageOrphans } from './orphans.ts'
@@ -184,7 +186,10 @@ export class LocalPeer implements Peer {
     this.alerts = { test: this.#monitor.alerts.test, dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
     const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
-    this.#lifecycle = new OnlineLifecycle({ ...deps, ...hooks, served: this.served }, config)
+    this.#lifecycle = new OnlineLifecycle(
+      { ...deps, inheritKey: this.keys.inherit, ...hooks, served: this.served },
+      config,
+    )
     this.opening = linkReachabilityOf(deps, this.#lifecycle)
     const linked = { reading: this.reading, opening: this.opening, peer: this.#lifecycle }
     this.links = new Links({ ...parts, ...linked, requireRoom: (sizeBytes) => this.uploads.requireRoom(sizeBytes) })
@@ -380,16 +385,12 @@ export class LocalPeer implements Peer {
     return Object.fromEntries(this.machineNames)
   }
 
-  leave(options: LongOptions = {}): Promise<Left> {
+  leave(options: Parameters<Peer['leave']>[0] = {}): Promise<Left> {
     return this.#operations.run(options, async (signal) => {
       this.mounts.requireNone()
-      let unshared: NonNullable<Left['unshared']> = []
-      const prepare = async (signal: AbortSignal): Promise<void> => {
-        const deps = { ...this.#deps, mounts: () => this.mounts }
-        unshared = await publishPending(deps, this.#online?.folders, { ...options, insists: true, signal })
-      }
-      const left = await this.#lifecycle.leave({ ...options, prepare, signal })
-      return { ...left, ...(unshared.length > 0 && { unshared }) }
+
+      const deps = { clock: this.#deps.clock, mounts: () => this.mounts, lifecycle: this.#lifecycle, keys: this.keys }
+      return await leave(deps, { ...options, signal })
     })
   }
 
@@ -464,7 +465,10 @@ export class LocalPeer implements Peer {
         await learnMachines(online, /^forget=(.+)$/su.exec(preview)?.slice(1) ?? [], { clock, signal })
         const info = await previewChange(components, online.machines.names, preview, { signal })
         const unpinned = info.change === 'leave' && (await unpinnedData(this.#deps.store, components.pins, { signal }))
-        return { ...info, ...(unpinned && { unpinned }) }
+
+        // `unreached` marks a list that may be incomplete.
+        const ending = info.change === 'zone' ? [] : acceptPartial(await this.keys.endingWith(info.peerId, { signal }))
+        return { ...info, ...(unpinned && { unpinned }), ...(ending.length > 0 && { endingKeys: ending }) }
       })
     }
     if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(this.#own, { signal }))

@@ -90,6 +90,7 @@ const protocols = {
   'problems/1.0.0': 'below',
   'link-list/1.0.0': 'below',
   'zone-risk/1': 'below',
+  'key-handover/1': 'test/peer/routine/leave-keys.slow.test.ts: only between admins',
   'kit/1': 'test/folders/private/kits.slow.test.ts: needs the key of a kit and no role',
   'forward/1': 'test/peer/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',
   'forwarded/1': 'open to every role: a visitor to the door, which asks for a ticket',
