@@ -33,12 +33,19 @@ export function viewOf(members: Iterable<RingMember>): View {
 }
 
 const rings = new Lru<string, Ring>(limits.ringsKept)
+/**
+ * A ring also lives as long as its view. While many members join, every request goes through more views than `rings`
+ * holds, and each would evict the one that is needed next.
+ */
+const ringsInUse = new WeakMap<View, Ring>()
 
 /** The ring of a view. Rings are cached by epoch, so repeated calls are cheap. */
 export function ringOf(view: View): Ring {
-  const known = rings.get(view.epoch)
+  const known = ringsInUse.get(view)
   if (known) return known
-  const ring = new Ring(view)
+
+  const ring = rings.get(view.epoch) ?? new Ring(view)
+  ringsInUse.set(view, ring)
   rings.set(view.epoch, ring)
   return ring
 }

@@ -92,7 +92,8 @@ export class Rings {
     const view = this.#deps.membership.view()
     if (view.epoch === this.#present.epoch) return false
     const earlier = [...this.#earlier, this.#present].filter(({ epoch }) => epoch !== view.epoch)
-    this.#earlier = earlier.slice(-recordLimits.ringsMax)
+    // Drop surplus rings from the middle. The oldest have the records from before a burst of joins.
+    this.#earlier = earlier.toSpliced(recordLimits.ringsMax / 2, earlier.length - recordLimits.ringsMax)
     this.#present = view
     await this.#save()
     return true
@@ -150,11 +151,11 @@ export class Rings {
     if (known) return known
     const shared: number[] = []
     this.#shared.byPeer.set(`${copies} ${peer}`, shared)
+
+    // Only the list of this peer's own partitions needs a pass over the whole ring.
+    const candidates = peer === self ? Array(partitionCount).keys() : this.sharedWith(self, copies)
     const ownersOf = recordOwnersIn(this.#present, copies)
-    for (let partition = 0; partition < partitionCount; partition++) {
-      const owners = ownersOf(partition)
-      if (owners.includes(peer) && owners.includes(self)) shared.push(partition)
-    }
+    for (const partition of candidates) if (ownersOf(partition).includes(peer)) shared.push(partition)
     return shared
   }
 
