@@ -3,6 +3,7 @@
 // the wall clock too, since some monotonic clocks stop during sleep. The caller supplies all clock readings.
 import { gapBetween, type Reading } from '../../base/sleep.ts'
 import { times } from '../../core/times.ts'
+import { LagEstimate } from './lag.ts'
 import { memberTimes } from './limits.ts'
 
 /**
@@ -12,6 +13,8 @@ import { memberTimes } from './limits.ts'
 export type Punctuality = 'punctual' | 'late' | 'behind' | 'slept'
 
 export class AwakeTime {
+  /** How late the timers of this process fire, by the monotonic clock. */
+  readonly lag = new LagEstimate(memberTimes.timerLateMs)
   #nowMs: number
   #missedMs = 0
   #dueMs: number
@@ -52,11 +55,17 @@ export class AwakeTime {
     }
     if (isBehind) this.#dueMs = clockMs + memberTimes.timerLateMs
     if (slept) return 'slept'
+
+    this.lag.note(lateMs, clockMs)
     return isBehind ? 'behind' : isLate ? 'late' : 'punctual'
   }
 
   /** Sets the time of the next tick, given in awake time. Does nothing after a `behind` tick, which sets it itself. */
   schedule(dueMs: number): void {
-    if (!this.#isBehind) this.#dueMs = dueMs + this.#missedMs
+    if (this.#isBehind) return
+
+    // A shortened suspicion may have ended in the past. That must not look like a late timer.
+    const earliestMs = Math.min(this.#dueMs, this.#nowMs + this.#missedMs)
+    this.#dueMs = Math.max(dueMs + this.#missedMs, earliestMs)
   }
 }

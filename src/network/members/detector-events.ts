@@ -19,8 +19,8 @@ export type DetectorEvent =
   | { kind: 'unreachable'; probe: number }
   /** The result of an indirect probe; `reached` is undefined if the helper itself did not answer. */
   | { kind: 'helped'; probe: number; reached: boolean | undefined }
-  /** A message arrived directly from `peer`. */
-  | { kind: 'heard'; peer: PeerId }
+  /** A message arrived directly from `peer`. For an answer, `tookMs` is the time since the request. */
+  | { kind: 'heard'; peer: PeerId; tookMs?: number }
   /** The connection closed, which does not prove that the member has failed. */
   | { kind: 'lost'; peer: PeerId }
   | { kind: 'opinion'; opinion: Opinion }

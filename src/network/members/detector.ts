@@ -3,7 +3,8 @@
 // shuffled order. A silent member is probed through other members (helpers), then suspected, then declared dead unless
 // it refutes that in time. Lifeguard's extensions apply: a peer that appears unhealthy itself (late timers, failed
 // probes, silent helpers) probes more slowly, a suspicion lasts longer if few members confirm it, and the suspect is
-// notified first.
+// notified first. Probes and suspicions also last longer while this peer or the member lags (see lag.ts): each false
+// alarm makes work for all members, which would keep an overload going.
 //
 // A peer probes only its neighbours, which in a small cluster are all members (see mesh.ts). The relation is symmetric,
 // so every member is probed. The state of other members arrives by gossip.
@@ -15,6 +16,7 @@ import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { AwakeTime } from './awake-time.ts'
 import type { DetectorAction, DetectorEvent } from './detector-events.ts'
+import { LagEstimate } from './lag.ts'
 import { memberLimits, memberTimes } from './limits.ts'
 import { neighboursOf } from './mesh.ts'
 import type { Opinion } from './messages.ts'
@@ -32,11 +34,16 @@ interface Watched {
   accusers: Set<PeerId>
   suspicion: Suspicion | undefined
   heardMs: number
+  /** How late the member answers. */
+  lag: LagEstimate
+  /** True if a probe has failed at once since the member was last heard, which slowness does not explain. */
+  isRefusing: boolean
 }
 
 interface Probe {
   peer: PeerId
   phase: 'direct' | 'indirect'
+  startMs: number
   deadlineMs: number
   isDialing: boolean
   isUnreachable: boolean
@@ -57,6 +64,8 @@ export class Detector {
   /** A cache; undefined when it must be recomputed. */
   #neighbours: ReadonlySet<PeerId> | undefined
   readonly #probes = new Map<number, Probe>()
+  /** The monotonic clock at the current event. */
+  #clockMs = 0
   #incarnation = 0
   /** The highest incarnation of this peer that was suspected. */
   #doubted = -1
@@ -92,6 +101,11 @@ export class Detector {
     return this.#watched.size - this.#dead.size + 1
   }
 
+  /** By how much this process is behind. */
+  lagMs(nowMs: number): number {
+    return this.#time.lag.excessMs(nowMs)
+  }
+
   livenessOf(peer: PeerId): Liveness | undefined {
     return this.#watched.get(peer)?.liveness
   }
@@ -111,6 +125,7 @@ export class Detector {
 
   /** Processes an event and returns the actions to execute. */
   on(event: DetectorEvent, nowMs: number): DetectorAction[] {
+    this.#clockMs = nowMs
     this.#time.advance(nowMs)
     if (event.kind === 'tick') this.#onTick(nowMs, event)
     else this.#take(event)
@@ -127,7 +142,7 @@ export class Detector {
     } else if (event.kind === 'roster') this.#onRoster(event.peers, event.incarnation)
     else if (event.kind === 'member') this.#onMember(event.peer, event.incarnation)
     else if (event.kind === 'opinion') this.#onOpinion(event.opinion)
-    else if (event.kind === 'heard') this.#onHeard(event.peer)
+    else if (event.kind === 'heard') this.#onHeard(event.peer, event.tookMs)
     else if (event.kind === 'lost') this.#onLost(event.peer)
     else this.#endGrace()
   }
@@ -140,6 +155,7 @@ export class Detector {
       this.#succeed(event.probe, probe)
     } else if (event.kind === 'unreachable') {
       probe.isUnreachable = true
+      if (this.#nowMs - probe.startMs < memberTimes.probeDirectMs) this.#watched.get(probe.peer)!.isRefusing = true
       if (probe.phase === 'direct') this.#askHelpers(event.probe, probe)
       else this.#failIfAllReported(event.probe, probe)
     } else {
@@ -195,6 +211,17 @@ export class Detector {
     this.#health = Math.min(Math.max(this.#health + by, 0), memberLimits.healthWorst)
   }
 
+  /** The lag that may explain a member's silence: this peer's or the member's. */
+  #lagOf(watched: Watched | undefined): number {
+    if (!watched || watched.isRefusing) return 0
+    return Math.max(this.lagMs(this.#clockMs), watched.lag.excessMs(this.#clockMs))
+  }
+
+  /** How long a phase of a probe lasts, given its length between healthy members. */
+  #phaseMs(peer: PeerId, healthyMs: number): number {
+    return healthyMs * (this.#health + 1) + memberLimits.lagsPerProbe * this.#lagOf(this.#watched.get(peer))
+  }
+
   // --- Probes.
 
   #round(): void {
@@ -208,10 +235,11 @@ export class Detector {
   #probe(peer: PeerId): void {
     if (this.#probes.size >= memberLimits.probesInFlightMax) return
     const number = this.#nextProbe++
-    const withinMs = memberTimes.probeDirectMs * (this.#health + 1)
+    const withinMs = this.#phaseMs(peer, memberTimes.probeDirectMs)
     this.#probes.set(number, {
       peer,
       phase: 'direct',
+      startMs: this.#nowMs,
       deadlineMs: this.#nowMs + withinMs,
       isDialing: false,
       isUnreachable: false,
@@ -226,7 +254,7 @@ export class Detector {
     const isFit = (peer: PeerId) =>
       peer !== probe.peer && this.neighbours.has(peer) && this.#watched.get(peer)?.liveness === 'alive'
     const helpers = this.#rounds.sample(memberLimits.probeHelpers, isFit)
-    const withinMs = memberTimes.probeIndirectMs * (this.#health + 1)
+    const withinMs = this.#phaseMs(probe.peer, memberTimes.probeIndirectMs)
     Object.assign(probe, { phase: 'indirect', helpers: helpers.length, deadlineMs: this.#nowMs + withinMs })
     if (helpers.length > 0) this.#actions.push({ kind: 'ask', probe: number, peer: probe.peer, helpers, withinMs })
     else this.#failIfAllReported(number, probe)
@@ -273,7 +301,10 @@ export class Detector {
 
   #endOfSuspicion(watched: Watched | undefined): number {
     const { suspicion } = watched ?? {}
-    return suspicion ? suspicion.startMs + suspicionMs(suspicion, this.living) : Number.POSITIVE_INFINITY
+    if (!suspicion) return Number.POSITIVE_INFINITY
+
+    const allowanceMs = memberLimits.lagsPerSuspicion * this.#lagOf(watched)
+    return suspicion.startMs + suspicionMs(suspicion, this.living) + allowanceMs
   }
 
   // --- Membership changes and opinions.
@@ -303,9 +334,16 @@ export class Detector {
   #watch(peer: PeerId, incarnation: number): void {
     this.#rounds.add(peer)
     this.#neighbours = undefined
-    const heardMs = Number.NEGATIVE_INFINITY
-    const accusers = new Set<PeerId>()
-    this.#watched.set(peer, { incarnation, liveness: 'alive', doubted: -1, accusers, suspicion: undefined, heardMs })
+    this.#watched.set(peer, {
+      incarnation,
+      liveness: 'alive',
+      doubted: -1,
+      accusers: new Set(),
+      suspicion: undefined,
+      heardMs: Number.NEGATIVE_INFINITY,
+      lag: new LagEstimate(memberTimes.probeDirectMs),
+      isRefusing: false,
+    })
   }
 
   /** Records a member's new incarnation, which refutes all suspicions about earlier ones. */
@@ -316,10 +354,11 @@ export class Detector {
     this.#setLiveness(peer, watched, 'alive')
   }
 
-  #onHeard(peer: PeerId): void {
+  #onHeard(peer: PeerId, tookMs = 0): void {
     const watched = this.#watched.get(peer)
     if (!watched) return
     watched.heardMs = this.#nowMs
+    watched.lag.note(tookMs, this.#clockMs)
     this.#setLiveness(peer, watched, 'alive')
   }
 
@@ -347,7 +386,7 @@ export class Detector {
     if (!watched || incarnation !== watched.incarnation || watched.liveness === 'dead') return
     if (from === this.#self || this.#isInGrace) return
     const wasHeard = this.#nowMs - watched.heardMs < 2 * memberTimes.probeEveryMs
-    if (liveness === 'suspect' || wasHeard) {
+    if (liveness === 'suspect' || wasHeard || this.#lagOf(watched) > 0) {
       this.#suspect({ ...opinion, liveness: 'suspect' })
       return
     }
@@ -372,7 +411,8 @@ export class Detector {
       if (accusers.has(from) || accusers.size > wanted) return
       watched.suspicion!.accusers = new Set([...accusers, from])
     }
-    this.#actions.push({ kind: 'spread', opinion, urgent: from === this.#self })
+    // A broadcast costs every member time, so a suspicion that lag may explain travels only with the probes.
+    this.#actions.push({ kind: 'spread', opinion, urgent: from === this.#self && this.#lagOf(watched) === 0 })
   }
 
   /** Records an accusation. True if it is this accuser's first about this incarnation. */
@@ -392,6 +432,7 @@ export class Detector {
     if (liveness === 'suspect') this.#suspects.add(peer)
     else watched.suspicion = undefined
     if (liveness === 'dead') this.#dead.add(peer)
+    if (liveness === 'alive') watched.isRefusing = false
     if (watched.liveness === liveness) return
     watched.liveness = liveness
     this.#actions.push({ kind: 'liveness', peer, liveness })

@@ -205,7 +205,8 @@ export class Handshakes extends WakeableWorker {
     const proof = admission.proof(peer)
     if (!proof) throw notJoined()
     const request = requests.encode({ kind: 'hello', ...splitProof(proof) })
-    const hello = answers.hello.decode(await calls().call(peer, request, options))
+    // Wait long: an overloaded member answers the request anyway, and a repetition only adds to its queue.
+    const hello = answers.hello.decode(await calls().call(peer, request, { ...options, timeoutMs: times.stallMs }))
     if (!admission.proves(peer, joinedProof(hello))) throw notProven(peer)
     if (hello.notice) memberList.learn([hello.notice], peer)
     if (!memberList.own || memberList.isForgotten(peer)) return
@@ -252,9 +253,14 @@ export class Handshakes extends WakeableWorker {
     this.wake()
   }
 
-  /** The neighbours that are not in `connected`, sorted by PeerId. */
+  /**
+   * The neighbours that are not in `connected`, by PeerId and starting behind this peer. Members that start together
+   * then dial different members first, and rarely each other at the same time.
+   */
   #missing(connected: ReadonlySet<PeerId>): PeerId[] {
-    return [...this.#deps.neighbours()].filter((peer) => !connected.has(peer)).sort()
+    const { neighbours, network } = this.#deps
+    const missing = [...neighbours()].filter((peer) => !connected.has(peer)).sort()
+    return [...missing.filter((peer) => peer > network.self), ...missing.filter((peer) => peer < network.self)]
   }
 }
 

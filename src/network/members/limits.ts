@@ -45,6 +45,10 @@ export const memberLimits = {
   confirmationsMax: 3,
   /** The maximum of the health multiplier, by which an unhealthy peer lengthens its probe periods: Lifeguard's S. */
   healthWorst: 8,
+  /** Each phase of a probe lasts longer by this many times the lag (see lag.ts): both ends queue several messages. */
+  lagsPerProbe: 4,
+  /** The same for a suspicion. Its refutation takes two broadcasts, a durable write, and perhaps a new connection. */
+  lagsPerSuspicion: 16,
   /** Updates piggybacked on one probe, so that the framed message fits in one packet. */
   rumourBytesMax: 1_200,
   /**
@@ -74,6 +78,14 @@ export const memberTimes = {
   probeDialMs: 2_000,
   /** A timer that fires this late means that this process is busy, and answers may be queued unread. */
   timerLateMs: 100,
+  /** Two delays within this time are a sign of overload. A peer among 32 probes each member every 11 s. */
+  lagRepeatsWithinMs: 30_000,
+  /** The estimate of a lag halves in this time, so it is gone about a minute after an overload. */
+  lagHalfLifeMs: 15_000,
+  /** The highest estimate of a lag. However slow a peer is, it notices a dead member within a few minutes. */
+  lagMostMs: 5_000,
+  /** With a greater lag, background work pauses between its steps. One busy worker alone causes less. */
+  overloadedFromMs: 400,
   /** Time to refute a fully confirmed suspicion. Including the probes before it, detection takes less than 5 s. */
   suspicionMinMs: 2_400,
   /** Time to refute a suspicion that no other member confirms. */

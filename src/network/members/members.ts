@@ -190,6 +190,12 @@ export class Members implements Membership, AsyncDisposable {
     return this.#probing.pendingUpdates
   }
 
+  /** By how much this process is behind, if it is overloaded; otherwise 0. */
+  get overloadMs(): number {
+    const { lagMs } = this.#probing
+    return lagMs > memberTimes.overloadedFromMs ? lagMs : 0
+  }
+
   isForgotten(peer: PeerId): boolean {
     return this.#memberList.isForgotten(peer)
   }

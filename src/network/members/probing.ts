@@ -83,6 +83,10 @@ export class Probing implements Worker {
     return this.#rumours.size
   }
 
+  get lagMs(): number {
+    return this.#detector.lagMs(this.#deps.clock.monotonicMs())
+  }
+
   get neighbours(): ReadonlySet<PeerId> {
     return this.#detector.neighbours
   }
@@ -216,7 +220,7 @@ export class Probing implements Worker {
   async #probe({ probe, peer, withinMs }: DetectorAction & { kind: 'ping' }): Promise<void> {
     try {
       // The detector enforces the probe's deadline. Wait longer here, since a late answer still proves liveness.
-      const limitMs = Math.max(2 * withinMs, times.callMs)
+      const limitMs = Math.max(2 * withinMs, times.stallMs)
       await this.#ping(peer, { limitMs, onDial: () => this.#feed({ kind: 'dialing', probe }) })
       this.#feed({ kind: 'answered', probe })
     } catch (error) {
@@ -233,14 +237,16 @@ export class Probing implements Worker {
     const { handshakes, clock, calls } = this.#deps
     if (!handshakes.proven(peer)) {
       onDial?.()
-      await this.#shakeHands(peer, memberTimes.probeDialMs)
+      await this.#shakeHands(peer, memberTimes.probeDialMs + memberLimits.lagsPerProbe * this.lagMs)
     }
     const startMs = clock.monotonicMs()
     const request = requests.encode({ kind: 'ping', rumours: this.#newsFor(peer) })
     const answer = await calls().call(peer, request, { ...this.#until, timeoutMs: limitMs })
-    this.#latencies.set(peer, clock.monotonicMs() - startMs)
+
+    const tookMs = clock.monotonicMs() - startMs
+    this.#latencies.set(peer, tookMs)
     this.#deps.onLatency()
-    this.heard(peer)
+    this.#feed({ kind: 'heard', peer, tookMs })
     this.receiveRumours(messages.decode(answer))
   }
 

@@ -272,3 +272,47 @@ test('after a sleep, probing waits for reconnection and old suspicions restart',
   assert.equal(stage.detector.livenessOf(peer), 'suspect')
   assert.ok(stage.count('ping') > before)
 })
+
+/** How long a member that the others report as dead, and that never answers, takes to count as dead here. */
+function verdictMs(prepare, { refuses = false, lateMs = 0 } = {}) {
+  const stage = new Stage(8, allAnswer)
+  const [peer, from] = stage.others
+  prepare(stage, peer)
+
+  const startMs = stage.nowMs
+  stage.reply = (action) => {
+    if (refuses && action.kind === 'ping' && action.peer === peer)
+      stage.feed({ kind: 'unreachable', probe: action.probe })
+    else allBut(peer, false)(action, stage)
+  }
+  stage.feed({ kind: 'lost', peer })
+
+  while (stage.detector.livenessOf(peer) !== 'dead' && stage.nowMs < 600_000) {
+    stage.runFor(Math.max(0, stage.detector.dueMs - stage.nowMs) + lateMs + 1, lateMs)
+    stage.feed({ kind: 'opinion', opinion: { peer, incarnation: 1, liveness: 'dead', from } })
+  }
+  return stage.nowMs - startMs
+}
+
+test('a peer that lags gives a silent member more time, unless that member refuses connections', () => {
+  const lag = (stage) => stage.runFor(20_000, 2_000)
+  const silentMs = verdictMs(lag, { lateMs: 2_000 })
+
+  assert.ok(silentMs > 30_000 && silentMs < 180_000, `${silentMs}`)
+  assert.ok(verdictMs(lag, { lateMs: 2_000, refuses: true }) < 15_000)
+})
+
+test('a member that has answered late repeatedly gets more time, but not after one incident or for ever', () => {
+  const answerLate =
+    ({ apartMs, thenMs = 0 }) =>
+    (stage, peer) => {
+      stage.feed({ kind: 'heard', peer, tookMs: 3_000 })
+      stage.runFor(apartMs)
+      stage.feed({ kind: 'heard', peer, tookMs: 3_000 })
+      stage.runFor(thenMs)
+    }
+
+  assert.ok(verdictMs(answerLate({ apartMs: 5_000 })) > 15_000)
+  assert.ok(verdictMs(answerLate({ apartMs: 100 })) < 4_000)
+  assert.ok(verdictMs(answerLate({ apartMs: 5_000, thenMs: 60_000 })) < 4_000)
+})
