@@ -160,6 +160,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   const dht = new Libp2pDht({ node, network, networks: dhts, datastore, clock, log, autoDialer })
   scope.defer(() => rendezvous.change('off'))
   scope.defer(() => stopNode(node, clock, log))
+  if (keyring) scope.use(created.tcp.keepSlowHandshakes(clock))
   if (keyring) scope.defer(forwardVisitors({ ...created, network, clock }))
   if (keyring) await rendezvous.begin(options.rendezvous ?? 'off')
   await startPunching({ ...created, clock, log }, scope)

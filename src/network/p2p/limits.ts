@@ -145,6 +145,8 @@ export const networkLimits = {
   connectionsMax: openAtMost(300, 3 / 8),
   /** Connections in their handshake. Above this, the oldest one from the address with the most is closed. */
   handshakesMax: openAtMost(128, 1 / 8),
+  /** Outbound handshakes that go on after their dials have timed out: one for each member that this peer connects to. */
+  overdueHandshakesMax: openAtMost(32, 1 / 32),
 } as const
 
 export const networkTimes = {
@@ -186,6 +188,9 @@ export const networkTimes = {
   datastoreDelayMs: 1_000,
   /** A connection that does not answer a ping for this long is dead. A busy machine may take some seconds. */
   pingMs: 20_000,
+  /** A round trip above this is a sign of overload, and lengthens `pingMs` in proportion, up to `pingMostMs`. */
+  pingSlowMs: 2_000,
+  pingMostMs: 60_000,
   /** How often each connection is pinged. */
   pingEveryMs: 30_000,
   /**
@@ -202,8 +207,10 @@ export const networkTimes = {
   idleConnectionsPollMs: 5_000,
   /** Timeout for a connection's handshake. */
   handshakeMs: 8_000,
-  /** Timeout for identify and identify-push. They are never retried, and a busy machine takes some seconds. */
-  identifyMs: 20_000,
+  /** Timeout for a handshake over TCP, and for negotiating a stream. It allows for an overloaded machine. */
+  slowHandshakeMs: 30_000,
+  /** Timeout for identify and identify-push. They are never retried, and an overloaded machine takes long. */
+  identifyMs: 40_000,
   /** A connection whose peer is still unidentified this long after `identifyMs` is closed. */
   identifySlackMs: 5_000,
   /** Timeout for a dial-back request. An address that does not answer takes the full dial timeout. */

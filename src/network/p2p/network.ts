@@ -18,6 +18,7 @@ import { times } from '../../core/times.ts'
 import {
   bareAddress,
   dialableAddresses,
+  isLoopbackAddress,
   parseAddress,
   peerOfAddress,
   reachableFrom,
@@ -260,7 +261,7 @@ export class Libp2pNetwork implements Network {
     // The peer store throws for a peer that it does not know.
     const stored = await this.#node.peerStore.get(id).catch(() => undefined)
     const known = stored?.addresses.map(({ multiaddr }) => multiaddr.toString()) ?? []
-    const dialable = dialableAddresses(peer, [...addresses, ...known])
+    const dialable = this.#withoutOwn(dialableAddresses(peer, [...addresses, ...known]))
     if (!open) return await this.#dialAddresses(dialable, peer, options)
     // The only connection goes through a relay that limits its data or duration. Try a direct dial, and fall back to
     // the relayed connection.
@@ -270,6 +271,16 @@ export class Libp2pNetwork implements Network {
       options.signal?.throwIfAborted()
       return open
     })
+  }
+
+  /**
+   * Drops the loopback addresses at which this peer listens itself, unless none else is left. Members usually have the
+   * same port, so each failed dial would go on to a handshake with this very process.
+   */
+  #withoutOwn(addresses: Multiaddr[]): Multiaddr[] {
+    const own = new Set(this.#listening?.().filter(isLoopbackAddress).map(bareAddress))
+    const others = addresses.filter((address) => !own.has(bareAddress(address)))
+    return others.length > 0 ? others : addresses
   }
 
   // The best open connection to a peer: a direct one, else a relayed one without limits, else one with limits.

@@ -66,9 +66,16 @@ export class Keepalive<C extends ConnectionView> implements Worker {
     }
   }
 
+  /** Grows with the slowest round trip. Closing the connections of an overloaded peer only adds handshakes to its load. */
+  #patienceMs(): number {
+    const { pingMs, pingSlowMs, pingMostMs } = networkTimes
+    const slowestMs = Math.max(pingSlowMs, ...this.#deps.connections().map(({ rtt = 0 }) => rtt))
+    return Math.min((pingMs * slowestMs) / pingSlowMs, pingMostMs)
+  }
+
   async #ping(connection: C, signal: AbortSignal): Promise<void> {
     const { isVital, ping, clock, log } = this.#deps
-    const limitMs = isVital(connection) ? networkTimes.pingVitalMs : networkTimes.pingMs
+    const limitMs = isVital(connection) ? networkTimes.pingVitalMs : this.#patienceMs()
     this.#pinging.add(connection.id)
     try {
       connection.rtt = await withDeadline(

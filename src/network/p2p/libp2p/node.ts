@@ -196,7 +196,9 @@ function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pIn
     maxConnections: most + networkLimits.handshakesMax,
     inboundConnectionThreshold: networkLimits.connectionsInPerSecond,
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
-    inboundUpgradeTimeout: networkTimes.handshakeMs,
+    inboundUpgradeTimeout: networkTimes.slowHandshakeMs,
+    inboundStreamProtocolNegotiationTimeout: networkTimes.slowHandshakeMs,
+    outboundStreamProtocolNegotiationTimeout: networkTimes.slowHandshakeMs,
     maxPeerAddrsToDial: limits.addressesPerPeerMax,
     dialTimeout: times.dialMs,
     // Addresses of a peer are dialed one after the other: a dead one must leave time for the rest.
@@ -256,6 +258,10 @@ const openKads: KadInit[] = [
 const gossipOptions = {
   allowPublishToZeroTopicPeers: true,
   fallbackToFloodsub: false,
+  // A message arrives from each mesh peer, and by default every copy's signature is checked. Gossipsub remembers this
+  // ID only for a valid message, so a forgery cannot suppress one.
+  fastMsgIdFn: ({ from, signature }: { from?: Uint8Array; signature?: Uint8Array }): string =>
+    Buffer.concat([from, signature].filter((part) => part !== undefined)).toString('latin1'),
   maxInboundDataLength: networkLimits.gossipPacketBytesMax,
   maxOutboundBufferSize: networkLimits.gossipQueueBytesMax,
   // Do not penalize peers that share an IP address: many peers on one machine, or behind one NAT, are normal here.

@@ -10,11 +10,13 @@ import type { Connection, MultiaddrConnection, Transport, Upgrader, UpgraderOpti
 import { type TCPComponents, type TCPDialOptions, tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable, linkedController } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
 import { platform } from '../../../base/platform.ts'
 import type { Random } from '../../../base/random.ts'
 import { tcpEndpoint } from '../addresses.ts'
 import { admitting, HandshakeLimiter } from '../connections/limit.ts'
+import { SlowHandshakes } from '../connections/slow-handshakes.ts'
 import type { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
 import { networkLimits } from '../limits.ts'
@@ -30,6 +32,7 @@ const ports = { first: 49_152, count: 11_848 }
 
 export class TcpTransport {
   readonly #random: Random
+  #slowHandshakes: SlowHandshakes | undefined
   readonly #door: Pick<Door, 'intercept'> | undefined
   readonly #ports = new WeakMap<Connection, number>()
   /** Limits concurrent inbound handshakes. The WebSocket transport uses the same limiter. */
@@ -54,8 +57,14 @@ export class TcpTransport {
         ...options,
         upgrader: withFewerRoundTrips(admitting(options.upgrader, { handshakes: this.handshakes, door: this.#door })),
       })
-    transport.dial = (to, options) => this.#dial(to, options)
+    transport.dial = (to, options) => this.#dialPatiently(to, options)
     return transport
+  }
+
+  /** Lets handshakes go on after their dials have timed out, until the result is disposed. */
+  keepSlowHandshakes(clock: Clock): Disposable {
+    this.#slowHandshakes = new SlowHandshakes(clock)
+    return this.#slowHandshakes
   }
 
   /** The local port of a connection that was dialed here; undefined if it is not known. */
@@ -103,6 +112,16 @@ export class TcpTransport {
     })
   }
 
+  #dialPatiently(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
+    // A dial with an upgrader of its own only tests an address, and must not share a connection.
+    const isOrdinary = options.upgrader === this.#components?.upgrader
+    if (!this.#slowHandshakes || !isOrdinary) return this.#dial(to, options)
+
+    const dial = (signal: AbortSignal, onAccepted: () => void): Promise<Connection> =>
+      this.#dial(to, { ...options, signal, upgrader: reporting(options.upgrader, onAccepted) })
+    return this.#slowHandshakes.dial(to.toString(), dial, options.signal)
+  }
+
   async #dial(to: Multiaddr, options: TCPDialOptions): Promise<Connection> {
     const more = { ...options, upgrader: withFewerRoundTrips(options.upgrader) }
     for (let tries = 0; platform.sharesDialPorts && tries < networkLimits.dialPortsTried; tries++) {
@@ -139,6 +158,15 @@ function withFewerRoundTrips(upgrader: Upgrader): Upgrader {
     upgradeInbound: { value: upgradeInbound },
     upgradeOutbound: { value: upgradeOutbound },
   })
+}
+
+/** An upgrader that reports the start of an outbound handshake. */
+function reporting(upgrader: Upgrader, onStart: () => void): Upgrader {
+  const upgradeOutbound = (socket: MultiaddrConnection, options: UpgraderOptions) => {
+    onStart()
+    return upgrader.upgradeOutbound(socket, options)
+  }
+  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } })
 }
 
 /** An upgrader for a simultaneous open: both sides dialed, so their roles are agreed on beforehand. */

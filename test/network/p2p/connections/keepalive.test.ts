@@ -77,3 +77,16 @@ test('every connection is pinged as soon as the machine wakes from sleep', async
   await it.clock.advance(2 * networkTimes.pingPollMs)
   assert.equal(it.count('a'), 2)
 })
+
+test('a connection whose last answer was slow gets more time for the next', async () => {
+  const dead = new Set<string>()
+  await using it = world(['a'], { dead })
+  await it.clock.advance(networkTimes.pingPollMs)
+  it.lines[0].rtt = 15_000
+  dead.add('a')
+
+  await it.clock.advance(networkTimes.pingEveryMs + 2 * networkTimes.pingMs)
+  assert.equal(it.lines[0].status, 'open')
+  await it.clock.advance(networkTimes.pingMostMs)
+  assert.equal(it.lines[0].status, 'aborted')
+})

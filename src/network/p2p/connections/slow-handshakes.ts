@@ -1,0 +1,74 @@
+// Lets a handshake outlive the dial that has timed out. The timeout of an address is short, so that a dead one leaves
+// time for the rest. But a peer that has accepted the socket may only be overloaded. If every dial gave up and started
+// again, that peer would spend its time on handshakes that nobody finishes.
+import type { Connection } from '@libp2p/interface'
+import { abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { codeOf } from '../../../base/errors.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
+
+/** Calls `onAccepted` when the socket is connected and the handshake begins. */
+type Dial = (signal: AbortSignal, onAccepted: () => void) => Promise<Connection>
+
+interface Attempt {
+  connection: Promise<Connection>
+  controller: AbortController
+}
+
+export class SlowHandshakes implements Disposable {
+  readonly #clock: Clock
+  /** By address, the handshakes whose dials have timed out. */
+  readonly #overdue = new Map<string, Attempt>()
+  #isClosed = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Dials, or waits for the overdue handshake with this address. Rejects as soon as the signal aborts. */
+  async dial(address: string, dial: Dial, signal: AbortSignal): Promise<Connection> {
+    signal.throwIfAborted()
+    const overdue = this.#overdue.get(address)
+    if (overdue) return await abortable(overdue.connection, signal)
+
+    let isAccepted = false
+    const controller = new AbortController()
+    const connection = dial(controller.signal, () => {
+      isAccepted = true
+    })
+
+    try {
+      return await abortable(connection, signal)
+    } catch (error) {
+      if (isAccepted && isTimeout(signal.reason) && this.#hasRoomFor(address))
+        this.#keep(address, { connection, controller })
+      else if (signal.aborted) controller.abort(signal.reason)
+      throw error
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#isClosed = true
+    for (const { controller } of this.#overdue.values()) controller.abort(new Error('this peer is stopping'))
+  }
+
+  #hasRoomFor(address: string): boolean {
+    return !this.#isClosed && !this.#overdue.has(address) && this.#overdue.size < networkLimits.overdueHandshakesMax
+  }
+
+  #keep(address: string, attempt: Attempt): void {
+    const giveUp = (): void => attempt.controller.abort(new DOMException('the handshake timed out', 'TimeoutError'))
+    const cancel = this.#clock.timer(networkTimes.slowHandshakeMs, giveUp)
+    const forget = (): void => {
+      cancel()
+      this.#overdue.delete(address)
+    }
+
+    this.#overdue.set(address, attempt)
+    attempt.connection.then(forget, forget)
+  }
+}
+
+function isTimeout(reason: unknown): boolean {
+  return reason instanceof Error && (reason.name === 'TimeoutError' || codeOf(reason) === 'TIMED_OUT')
+}
