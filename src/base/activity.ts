@@ -4,6 +4,8 @@
 import type { Clock } from './clock.ts'
 
 export class Activity implements Disposable {
+  /** How long the workers of this part pause after each step, to leave the processor to others. Not inherited. */
+  restMs = (): number => 0
   readonly #clock: Clock
   readonly #quietMs: number
   readonly #dependents = new Set<Activity>()

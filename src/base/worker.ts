@@ -3,8 +3,9 @@
 
 import type { Activity } from './activity.ts'
 import { backOffMs } from './backoff.ts'
-import type { Clock } from './clock.ts'
+import { type Clock, sleep } from './clock.ts'
 import { sentenceOf } from './errors.ts'
+import { waitCancelled } from './failures.ts'
 import type { Log } from './log.ts'
 import type { Scope } from './scope.ts'
 
@@ -56,6 +57,8 @@ export interface Worker {
   step(signal: AbortSignal): Promise<StepResult>
   /** Receives a function that starts the next step early. The worker calls it when new work arrives. */
   onWork?(wake: () => void): void
+  /** The shortest time between two steps, even if the worker is woken. A burst of events then causes few steps. */
+  restMs?(): number
 }
 
 /** A base class for workers that call `wake` when new work arrives. */
@@ -146,7 +149,13 @@ export class WorkerLoop {
         result = { next: 'later', delayMs: backOffMs(this.#failuresInARow, afterFailure) }
       }
       if (result.next === 'never') return
+
+      const endedMs = this.#clock.monotonicMs()
       if (result.next === 'later') await this.#wait(result)
+
+      const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
+      const leftMs = restMs - (this.#clock.monotonicMs() - endedMs)
+      if (leftMs > 0) await sleep(this.#clock, leftMs, stop).catch(waitCancelled)
     }
   }
 

@@ -127,3 +127,15 @@ export function siteOf({ zone, isStorage }: Placed): string | undefined {
 export function sitesOf(members: readonly Placed[]): Set<string> {
   return new Set(members.flatMap((member) => siteOf(member) ?? []))
 }
+
+/** A household asks again at once. In a larger cluster the pause grows with the cost of asking. */
+const surveyRest = { membersFree: 6, perMemberMs: 400, mostMs: 10_000 }
+
+/**
+ * The pause of a worker that asks other members whenever the member list changes. Without one, many joins at once cost
+ * a number of requests that grows with the cube of the members.
+ */
+export function surveyRestMs({ length }: readonly Member[]): number {
+  const surplus = Math.max(0, length - surveyRest.membersFree)
+  return Math.min(surplus * surveyRest.perMemberMs, surveyRest.mostMs)
+}

@@ -20,9 +20,12 @@ export function membersOnly(
   const admit = async (peer: PeerId) => {
     const dueMs = clock.monotonicMs() + times.proofMs
     while (!membership.proven(peer)) {
-      if (clock.monotonicMs() >= dueMs)
-        throw new CoreError('NOT_ADMITTED', `${peer} has not proven that it is a member of this cluster`)
-      await sleep(clock, times.proofPollMs)
+      const leftMs = dueMs - clock.monotonicMs()
+      if (leftMs <= 0) throw new CoreError('NOT_ADMITTED', `${peer} has not proven that it is a member of this cluster`)
+
+      // Poll less often as time passes: a late proof means a busy machine, with many streams waiting.
+      const pollMs = Math.max(times.proofPollMs, (times.proofMs - leftMs) / 4)
+      await sleep(clock, Math.min(pollMs, leftMs))
     }
   }
   return {

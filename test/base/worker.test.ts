@@ -1,6 +1,7 @@
 // The loop that runs background work: when it steps, how it backs off, and how it stops.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Activity } from '../../src/base/activity.ts'
 import { lineLog, silentLog } from '../../src/base/log.ts'
 import { type StepResult, type Worker, WorkerLoop } from '../../src/base/worker.ts'
 import { VirtualClock } from '../twins/clock.ts'
@@ -119,4 +120,22 @@ test('a failure that lasts for a day is logged three times', async () => {
   await clock.advance(86_400_000)
   await loop.stop()
   assert.equal(lines.length, 3)
+})
+
+test('a rest delays even a woken worker, and does not delay stopping', async () => {
+  const clock = new VirtualClock()
+  const activity = Object.assign(new Activity(clock, 60_000), { restMs: () => 1_000 })
+  const steppedMs = []
+  const step = async () => {
+    steppedMs.push(clock.monotonicMs())
+    return { next: 'later', delayMs: 60_000 }
+  }
+  const loop = new WorkerLoop({ worker: { name: 'digging', step }, clock, activity, log: silentLog })
+
+  loop.start()
+  for (let count = 0; count < 25; count++) await clock.advance(100).then(() => loop.wake())
+  await loop.stop()
+
+  assert.deepEqual(steppedMs, [0, 1_000, 2_000])
+  assert.equal(clock.pendingTimers, 0)
 })

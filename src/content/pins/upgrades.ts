@@ -9,7 +9,7 @@ import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
-import type { Member } from '../../core/member.ts'
+import { type Member, surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { PinsError, upgradeText } from './errors.ts'
 import { groupTimes } from './groups/limits.ts'
@@ -49,6 +49,10 @@ export class Upgrades extends WakeableWorker {
     if (this.pending().length === 0 && this.#unanswered().length === 0) return
     this.#attempts = 0
     this.wake()
+  }
+
+  restMs(): number {
+    return surveyRestMs(this.#deps.membership.members())
   }
 
   status(): string {

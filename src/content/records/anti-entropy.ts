@@ -116,8 +116,9 @@ export class AntiEntropyWorker implements Worker {
           peer !== membership.self && liveness !== 'dead' && state === 'joined' && capacity > 0,
       )
       .map(({ peer }) => peer)
-    const last = this.#last
-    this.#last = others.find((peer) => last !== undefined && peer > last) ?? others[0]
+    // Start behind this peer, or members that join together would all ask the same member at once.
+    const last = this.#last ?? membership.self
+    this.#last = others.find((peer) => peer > last) ?? others[0]
     return this.#last
   }
 }

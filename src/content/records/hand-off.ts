@@ -3,9 +3,11 @@
 // does not wait for offline sleepers. This worker also detects when the other members have finished their hand-off, so
 // that earlier rings can be forgotten.
 
+import { backOffMs } from '../../base/backoff.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import type { View } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { counted } from '../../core/units.ts'
@@ -28,9 +30,16 @@ export interface HandOffDeps {
   log: Log
 }
 
+/** The longest delay after failed requests. Short, because reads and writes ask more owners until a hand-off ends. */
+const retryMostMs = 8_000
+
 export class HandOffWorker extends WakeableWorker {
   readonly name = 'hand-off'
   readonly #deps: HandOffDeps
+  /** The other members that have finished their hand-off for a ring, and need not be asked again. */
+  #finished: { view: View; copies: number; peers: Set<PeerId> } | undefined
+  #hasRequestFailed = false
+  #failedSteps = 0
 
   constructor(deps: HandOffDeps) {
     super()
@@ -56,6 +65,7 @@ export class HandOffWorker extends WakeableWorker {
     // lacks.
     if (readiness.isLastOwner) await readiness.met(true)
     const { epoch } = rings
+    this.#hasRequestFailed = false
     let waiting = 0
     const partitions = this.toHandOver()
     for (
@@ -72,7 +82,10 @@ export class HandOffWorker extends WakeableWorker {
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = this.#deps.membership.member(this.#deps.membership.self)?.state === 'leaving'
     const isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
-    return { next: 'later', delayMs: isBusy ? recordTimes.handOffRetryMs : recordTimes.handOffPollMs }
+
+    this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
+    const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
+    return { next: 'later', delayMs: isBusy ? retryMs : recordTimes.handOffPollMs }
   }
 
   /** Sends a partition to its owners. Returns true if it was then deleted here. */
@@ -88,6 +101,7 @@ export class HandOffWorker extends WakeableWorker {
       try {
         await sendPartition(this.#deps, owner, partition, { known: this.#deps.readiness.wasAway, signal })
       } catch (error) {
+        this.#hasRequestFailed = true
         log.debug(`partition ${partition} was not handed to ${owner}: ${sentenceOf(error)}`)
         return false
       }
@@ -99,19 +113,25 @@ export class HandOffWorker extends WakeableWorker {
   /** The members that have finished their hand-off. */
   async #done(signal: AbortSignal): Promise<Set<PeerId>> {
     const { membership, rings, peers } = this.#deps
-    const done = new Set<PeerId>()
-    if (this.toHandOver().length === 0) done.add(membership.self)
+    const { view, copies } = rings
+    if (this.#finished?.view !== view || this.#finished.copies !== copies)
+      this.#finished = { view, copies, peers: new Set() }
+    const done = this.#finished.peers
+
     const asked = new Set(rings.earlier.flatMap(({ members }) => members.map(({ peer }) => peer)))
     for (const peer of [...asked].sort()) {
-      if (peer === membership.self || membership.member(peer)?.liveness !== 'alive') continue
+      if (rings.view !== view) break
+      if (peer === membership.self || done.has(peer) || membership.member(peer)?.liveness !== 'alive') continue
       try {
         if (expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) done.add(peer)
       } catch (error) {
+        this.#hasRequestFailed = true
         this.#deps.log.debug(
           `${peer} did not say whether it has handed its records over to their new owners: ${sentenceOf(error)}`,
         )
       }
     }
-    return done
+
+    return this.toHandOver().length === 0 ? new Set([...done, membership.self]) : done
   }
 }

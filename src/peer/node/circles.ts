@@ -15,7 +15,7 @@ import { wasOnlyStorage } from '../../network/rights/state.ts'
 import type { LedgerSync } from '../../network/rights/sync.ts'
 
 interface CirclesDeps {
-  members: Membership & Pick<Members, 'noteUnanswered' | 'claims'>
+  members: Membership & Pick<Members, 'noteUnanswered' | 'claims' | 'overloadMs'>
   ledger: Ledger
   sync: Pick<LedgerSync, 'isOutdated'>
   log: Log
@@ -53,6 +53,7 @@ export class Circle {
   /** False for a peer with which this machine must not speak the circle's protocols. */
   readonly includes: (peer: PeerId) => boolean
   readonly noteUnanswered = (peer: PeerId): void => this.#deps.members.noteUnanswered(peer)
+  readonly overloadMs = (): number => this.#deps.members.overloadMs
   readonly #deps: CirclesDeps
   readonly #adjust: (member: Member) => Member
   readonly #listeners: Listeners<{ view: boolean }>

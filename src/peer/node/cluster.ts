@@ -11,13 +11,15 @@ import { CoreError } from '../../core/block.ts'
 import { openCalls } from '../../core/calls/calls.ts'
 import { membersOnly, restricted } from '../../core/members-only.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { Admission, AnswerCall, Calls, Table } from '../../core/ports.ts'
+import type { Admission, AnswerCall, Calls, Network, Table } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
 import { type Members, type MembersDeps, type MembersOptions, openMembers } from '../../network/members/members.ts'
 import { Ledger, type LedgerLinks } from '../../network/rights/ledger.ts'
 import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
 import { watchZones } from '../home/zone-warnings.ts'
 import { type Circle, openCircles } from './circles.ts'
+import { nodeLimits } from './limits.ts'
 
 export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
   tables: { members: Table; records: Table }
@@ -112,6 +114,11 @@ export async function openMembership(
   scope.defer(watchZones(members, ports.log))
   scope.defer(ledger.onChange(note))
   scope.defer(network.onPeer(({ peer }) => members.member(peer) && note()))
+
+  // Under overload, replication and upkeep leave the processor to the workers that keep the cluster together.
+  const { cluster, store } = ports.activities ?? {}
+  for (const part of [cluster, store]) if (part) part.restMs = () => members.overloadMs
+
   const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])
   const closing = scope.move()
   return { members, ledger, circles, loops, [Symbol.asyncDispose]: () => closing.close() }
@@ -130,10 +137,15 @@ function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
 /** Opens the calls of a protocol that only the members of a circle speak. */
 export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
-  { membership, includes, noteUnanswered }: Circle,
+  { membership, includes, noteUnanswered, overloadMs }: Circle,
 ): ReturnType<typeof callsOf> {
   const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
-  const open = callsOf({ ...ports, network })
+  // Without the addresses of its claim, the first call to a new member would search the DHT for it.
+  const openStream: Network['open'] = (peer, protocols, options) => {
+    const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
+    return network.open(target, protocols, options)
+  }
+  const open = callsOf({ ...ports, network: { ...network, open: openStream } })
   return async ({ protocol, answer }) => {
     // Check on every call, because a stream stays open across a change of roles.
     const requireIncluded = (peer: PeerId): void => {
@@ -147,8 +159,9 @@ export function callsAmong(
     return {
       call: async (peer, request, options) => {
         requireIncluded(peer)
+        const timeoutMs = (options?.timeoutMs ?? times.callMs) + nodeLimits.lagsPerCall * overloadMs()
         try {
-          return await calls.call(peer, request, options)
+          return await calls.call(peer, request, { ...options, timeoutMs })
         } catch (error) {
           if (codeOf(error) !== 'CALL_REFUSED') noteUnanswered(peer)
           throw error

@@ -3,6 +3,8 @@
 export const nodeLimits = {
   /** How many requests from members to test a link's URLs this machine handles concurrently. */
   linkTriesAtATime: 4,
+  /** An overloaded peer waits for an answer longer by this many times its lag, since a repetition would add work. */
+  lagsPerCall: 4,
 } as const
 
 export const nodeTimes = {

@@ -11,6 +11,7 @@ import type { Found } from '../../content/records/types.ts'
 import { acceptPartial, pagesBelow } from '../../core/inconclusive.ts'
 import { basicMachineName } from '../../core/input/names.ts'
 import { limits } from '../../core/limits.ts'
+import { surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Table, TableOperation } from '../../core/ports.ts'
 import type { Rights } from '../../core/rights.ts'
@@ -51,6 +52,10 @@ export class MachineNameSync extends WakeableWorker {
   readonly #stops: (() => void)[]
   #stopWatchingVault: (() => void) | undefined
   #looksInVain = 0
+  /** True if a name has arrived since the last step. That alone is no reason to ask all members again. */
+  #hasNewName = false
+  /** How many renames and new members call for an exchange of names, and how many of them have had one. */
+  readonly #causes = { seen: 1, handled: 0 }
 
   constructor(deps: MachinesDeps, { name }: { name: string }) {
     super()
@@ -68,7 +73,12 @@ export class MachineNameSync extends WakeableWorker {
   rename(name: string): void {
     this.#own = name
     this.#names.set(this.#deps.members.self, name)
+    this.#causes.seen++
     this.wake()
+  }
+
+  restMs(): number {
+    return this.#isComplete() ? 0 : surveyRestMs(this.#deps.members.members())
   }
 
   status(): string {
@@ -79,17 +89,29 @@ export class MachineNameSync extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { members } = this.#deps
     if (members.standing !== 'member') return { next: 'later', delayMs: nodeTimes.machineNamesMostMs }
+
+    const onlyStores = this.#hasNewName && this.#causes.handled === this.#causes.seen
+    this.#hasNewName = false
     await this.#store()
+    if (!onlyStores) await this.#exchange(signal)
+
+    // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
+    const isComplete = this.#isComplete()
+    if (isComplete) this.#looksInVain = 0
+    else if (!onlyStores) this.#looksInVain++
+    const wait = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
+    return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
+  }
+
+  async #exchange(signal: AbortSignal): Promise<void> {
+    const { seen } = this.#causes
     const { own, vault } = this.#records()
     if (own) await this.#tell(own, signal)
     await this.refresh(signal)
     if (vault) this.#stopWatchingVault ??= vault.watch(machinePrefix, (found) => this.#take(found))
+
     await this.#store()
-    // Back off while a name is missing: a new member publishes its name soon, but one of an older release never does.
-    const isComplete = this.#isComplete()
-    this.#looksInVain = isComplete ? 0 : this.#looksInVain + 1
-    const wait = { firstMs: nodeTimes.machineNamesFirstMs, mostMs: nodeTimes.machineNamesMostMs }
-    return isComplete ? whileActive(wait.mostMs) : { next: 'later', delayMs: backOffMs(this.#looksInVain, wait) }
+    this.#causes.handled = seen
   }
 
   /** Reads the names from all members. Returns the members that did not answer. */
@@ -122,6 +144,7 @@ export class MachineNameSync extends WakeableWorker {
   #greet(): void {
     if (this.#isComplete()) return
     this.#looksInVain = 0
+    this.#causes.seen++
     this.wake()
   }
 
@@ -158,8 +181,11 @@ export class MachineNameSync extends WakeableWorker {
       if (!this.#isMember(peer)) return
       if (!this.#isMember(other)) this.#names.delete(other)
     }
-    if (this.#names.get(peer) !== name) this.wake()
+    if (this.#names.get(peer) === name) return
+
     this.#names.set(peer, name)
+    this.#hasNewName = true
+    this.wake()
   }
 
   async #store(): Promise<void> {

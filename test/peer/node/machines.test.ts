@@ -146,3 +146,15 @@ test('a name with punctuation reaches others whole, and older releases in a form
     assert.equal(other.names.get(laptop), name)
   }
 })
+
+test('a name that arrives is stored without asking all members again', async (t) => {
+  const records = new Shared()
+  using own = machine(records, laptop, 'laptop')
+  await own.step(signal)
+  const refresh = t.mock.method(own, 'refresh')
+
+  records.write(machinePrefix + attic, attic, 'attic')
+  await own.step(signal)
+
+  assert.equal(refresh.mock.callCount(), 0)
+})

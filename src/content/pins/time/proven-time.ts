@@ -5,6 +5,7 @@ import { decode, encode } from '@ipld/dag-cbor'
 import { abortable } from '../../../base/abort.ts'
 import { logged } from '../../../base/failures.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { surveyRestMs } from '../../../core/member.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { pinLimits, pinTimes } from '../limits.ts'
@@ -55,6 +56,10 @@ export class ProvenTime extends WakeableWorker implements PassedTime {
 
   onMembersChanged(): void {
     if (this.#isComparisonDue(this.#witnesses())) this.wake()
+  }
+
+  restMs(): number {
+    return surveyRestMs(this.#deps.membership.members())
   }
 
   status(): string {

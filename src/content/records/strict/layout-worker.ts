@@ -16,6 +16,12 @@ import { absenceAdvice, electorateOf, recoveryAdvice } from './voting.ts'
 
 type LayoutWorkerDeps = ReconfigureDeps & { reconfigurer: Reconfigurer; registers: Registers }
 
+/**
+ * Up to this many members wait for different times before an attempt. Every new member has an outdated entry, and each
+ * attempt asks all members.
+ */
+const turnsMax = 32
+
 export class LayoutWorker implements Worker {
   readonly name = 'layout'
   readonly #deps: LayoutWorkerDeps
@@ -60,7 +66,7 @@ export class LayoutWorker implements Worker {
     // A peer that is alone founds a layout only on demand: it may be about to meet its cluster.
     if (rank < 0 || this.#isCurrent() || (!layouts.current && up.length < 2)) return idle
     if (rank >= strictLimits.initiatorsMax && this.#isOwnEntryCurrent()) return idle
-    await sleep(clock, strictTimes.staggerMs * Math.min(rank, strictLimits.initiatorsMax + random.unit()), signal)
+    await sleep(clock, strictTimes.staggerMs * Math.min(rank, turnsMax + random.unit()), signal)
     if (!this.#isCurrent() && layouts.stamp === stamp) await abortable(reconfigurer.follow(), signal)
     return { next: 'later', delayMs: withJitter(backOffMs(++this.#attempts, strictTimes.retry), random) }
   }
