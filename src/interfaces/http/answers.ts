@@ -13,6 +13,7 @@ import { settingWarning } from '../../peer/home/config-warnings.ts'
 import { describeError, NodeError } from '../../peer/home/errors.ts'
 import { askZoneWarning } from '../../peer/home/zone-warnings.ts'
 import { faultOf } from '../../peer/http-client/check.ts'
+import { Backlog } from './backlog.ts'
 import type { Route } from './legacy.ts'
 import { httpLimits, httpTimes } from './limits.ts'
 import { abortOnDisconnect, accepts, drained, dropBody } from './replies.ts'
@@ -56,14 +57,23 @@ export function serveOperations(
   all: readonly Route[],
   restrict?: (request: FastifyRequest, operation: Operation, args: Args) => Args,
 ): void {
-  const byPath = new Map(all.map((named) => [named.operation.path, { named, read: argumentReader(named.operation) }]))
+  // Each operation has its own backlog, so that a flood of writes does not lock out `status` or `stop`.
+  const served = all.map((named) => ({
+    named,
+    read: argumentReader(named.operation),
+    backlog: new Backlog(systemClock),
+  }))
+  const byPath = new Map(served.map((one) => [one.named.operation.path, one]))
   app.post('/api/v1/*', async (request, reply) => {
     const asked = byPath.get((request.params as { '*': string })['*'])
     if (!asked) return reply.callNotFound()
-    const { named, read } = asked
+    const { named, read, backlog } = asked
     const { operation } = named
     const gone = abortOnDisconnect(reply.raw, 'the caller went away')
     try {
+      const isMeantToWait = operation.gives === 'watch' || operation.path === 'wait'
+      if (!isMeantToWait) backlog.admit(reply.raw)
+
       if (named.isLegacyStream && !(request.body instanceof Readable))
         throw new NodeError('REQUEST_INVALID', `send the content in the request body, as ${octets}`)
       const warn: Warn = (warning) => warning && reply.raw.appendHeader('x-potluck-warning', headerText(warning))

@@ -2,8 +2,10 @@
 // error forms, so their requests bypass Fastify's routes. Each is loaded on its first request.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { systemClock } from '../../base/clock.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
+import { Backlog } from './backlog.ts'
 import type { Protocol } from './foreign-call.ts'
 import type { Logins } from './logins.ts'
 import { dropBody } from './replies.ts'
@@ -21,6 +23,7 @@ export function foreignRootOf(url: string): string | undefined {
 export class ForeignProtocols {
   readonly #rpc: Rpc
   readonly #token: string
+  readonly #backlog = new Backlog(systemClock)
   #logins: Promise<Logins> | undefined
 
   constructor(rpc: Rpc, token: string) {
@@ -41,6 +44,8 @@ export class ForeignProtocols {
       if (refusal) throw new NodeError('ACCESS_DENIED', refusal)
       this.#logins ??= import('./logins.ts').then(({ Logins }) => new Logins(this.#rpc.deps, this.#token))
       const caller = await (await this.#logins).callerOf(request, response)
+      this.#backlog.admit(response)
+
       const { keyId } = caller
       using _revocation = keyId ? this.#rpc.deps.peer.keys.onRevoked(keyId, () => response.destroy()) : undefined
       const [path = '', query = ''] = url.slice(root.length).split(/\?(.*)/s)

@@ -30,6 +30,8 @@ export const httpLimits = {
   apiPieceCharacters: 64 * KiB,
   /** Concurrent event streams, one per open page: enough for several browsers with several tabs each. */
   eventStreamsMax: 64,
+  /** Overdue requests at which further ones are refused. Common clients send fewer at a time, and are never refused. */
+  overdueMax: 128,
 } as const
 
 export const httpTimes = {
@@ -40,6 +42,8 @@ export const httpTimes = {
   /** How long caches may serve a stale routing response: the lifetime of a provider record. */
   routingStaleMs: 48 * 3_600_000,
 
+  /** A request is overdue if its response has not begun by then. Less than the timeout of a request to a member. */
+  overdueMs: 2_000,
   /** The minimum interval between progress messages of the API. Ten per second look smooth. */
   progressMs: 100,
   /** Lifetime of a browser's session on the page, after which the user must log in again. */

@@ -74,6 +74,7 @@ export const noSuchKey = (headers?: Record<string, string>): S3Error =>
 
 const translations: Record<string, S3ErrorCode> = {
   BUCKET_STATE: 'InvalidBucketState',
+  CALLS_FULL: 'SlowDown',
   LOCK_INVALID: 'InvalidArgument',
   FOLDER_UNKNOWN: 'NoSuchBucket',
   FOLDER_EXISTS: 'BucketAlreadyOwnedByYou',

@@ -7,6 +7,7 @@ import { systemRandom } from '../../base/random.ts'
 import type { Channel } from '../../core/ports.ts'
 import { describeError } from '../../peer/home/errors.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { Backlog } from '../http/backlog.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { abortOnDisconnect, dropBody } from '../http/replies.ts'
 import { Addressing } from './addressing.ts'
@@ -29,6 +30,7 @@ export interface S3Options {
 
 interface ServerDeps extends Pick<LocalPeer, 'keys' | 'served' | 'uploads'> {
   addressing: Addressing
+  backlog: Backlog
   cors: Cors
   logins: FailedLogins
   clock: Clock
@@ -47,6 +49,7 @@ export async function openS3(
     served,
     uploads,
     addressing,
+    backlog: new Backlog(clock),
     cors: new Cors(peer, clock),
     log,
     clock,
@@ -123,6 +126,8 @@ async function answer(
   const form = isForm(sent) ? new Form(sent, wire) : undefined
   const { claim, request, content } = form ? await form.read() : { claim: claimOf(sent), request: sent, content: wire }
   const caller = await authenticate(deps, incoming, claim)
+  deps.backlog.admit(response)
+
   using _revocation = deps.keys.onRevoked(caller.grant.id, () => response.destroy())
   await served.run(gone, async (signal) => {
     await addressing.requireUnambiguous(sent, () => served.names(caller.grant, { signal }))

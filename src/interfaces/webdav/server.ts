@@ -7,6 +7,7 @@ import { type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { type Grant, idOf } from '../../peer/access-keys/record.ts'
 import type { LocalPeer } from '../../peer/operations/local-peer.ts'
+import { Backlog } from '../http/backlog.ts'
 import { type Exposed, FailedLogins, openExposed } from '../http/exposed.ts'
 import { dropBody } from '../http/replies.ts'
 import { DavCall, type Services, sendXml } from './call.ts'
@@ -75,6 +76,7 @@ export function openWebdav(
     space: new Space(peer, clock),
   }
   const logins = new FailedLogins(clock)
+  const backlog = new Backlog(clock)
   const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const gone = new AbortController()
     response.once('close', () => gone.abort())
@@ -84,6 +86,8 @@ export function openWebdav(
         // Close the connection on abort, or a client that stalls would keep the peer from stopping.
         signal.addEventListener('abort', () => response.writableEnded || request.socket.destroy())
         const grant = await authenticate(peer, logins, request)
+        backlog.admit(response)
+
         using _revocation = peer.keys.onRevoked(grant.id, () => response.destroy())
         if (request.method === 'OPTIONS')
           response.writeHead(200, { allow, dav: '1, 2', 'ms-author-via': 'DAV', 'content-length': 0 }).end()

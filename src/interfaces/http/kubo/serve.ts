@@ -24,6 +24,7 @@ const statuses: Record<string, number> = {
   ACCESS_DENIED: 403,
   ROLE_REFUSED: 403,
   LOGINS_LIMITED: 429,
+  CALLS_FULL: 503,
   PINS_UNREACHED: 503,
   QUORUM_UNAVAILABLE: 503,
 }
