@@ -134,3 +134,13 @@ test('a job that launchd has disabled is reported, and installing enables it', a
     assert.equal((await autostart.status()).enabled, false)
   }
 })
+
+test('the weight of a unit follows the priority setting', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'potluck-service-'))
+  const autostart = autostartIn(directory.path, 'linux', 'disk')
+  const installedText = async () => readFileSync((await autostart.install()).file, 'utf8')
+  assert.match(await installedText(), /^CPUWeight=30$/m)
+
+  writeFileSync(join(directory.path, 'disk/potluck/config.json'), '{"version": 1, "priority": "normal"}')
+  assert.doesNotMatch(await installedText(), /CPUWeight/)
+})

@@ -13,7 +13,7 @@ import { keepFirstError } from '../../base/failures.ts'
 import type { Random } from '../../base/random.ts'
 import { makeFolders } from '../../content/files/system/make-folders.ts'
 import { failedCheck, passedCheck } from '../health/safety.ts'
-import { writeSettings } from '../home/config.ts'
+import { type Config, readSettings, writeSettings } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { chooseFreePorts, type Ports } from '../home/free-ports.ts'
 import type { Home } from '../home/home.ts'
@@ -123,12 +123,14 @@ export class Autostart {
   /** Throws SERVICE_FAILED. */
   async install(): Promise<InstalledService> {
     const service = await this.#needOwn()
-    const { name, file, text, enable, linger, log, owner } = service
+    const { name, file, text, enable, linger, log, owner, lowPriority = '' } = service
     const ports = await this.#prepareHome(owner)
     const isNew = !existsSync(file)
+    const isNewServer = isNew && service.runsAsRoot !== undefined
     try {
+      const priority = await asOwner(owner, () => this.#choosePriority({ isNewServer }))
       await makeFolders(dirname(file))
-      await writeFile(file, text)
+      await writeFile(file, priority === 'normal' ? text.replace(lowPriority, '') : text)
       await this.run(enable)
     } catch (error) {
       // Remove a newly written service file, or `status` would report the service as installed.
@@ -150,6 +152,15 @@ export class Autostart {
 
   get #installCommand(): string {
     return commands.inHome(this.#home.path, commands.serviceInstall())
+  }
+
+  /** Returns the `priority` setting. A new system service sets it to `normal`, unless the machine is often off. */
+  async #choosePriority({ isNewServer }: { isNewServer: boolean }): Promise<Config['priority'] | undefined> {
+    const settings = await readSettings(this.#home)
+    if (!isNewServer || settings.priority || settings.presence === 'sometimes') return settings.priority
+
+    await writeSettings(this.#home, { ...settings, priority: 'normal' })
+    return 'normal'
   }
 
   async #prepareHome(owner: Owner | undefined): Promise<Ports> {

@@ -31,6 +31,8 @@ export interface Service {
   name: string
   file: string
   text: string
+  /** The lines of `text` that lower the priority, if any. */
+  lowPriority?: string
   /** The home directory that an existing service file names, given the file's text. */
   homeIn(text: string): string | undefined
   /** Whether the service file with this text runs the peer as root. Defined only for a system-wide service. */
@@ -82,8 +84,11 @@ function systemd({ uid, userHome }: Machine, { home, command, owner }: ServiceOp
   // systemd refuses quotes and backslashes in a program's path, and does not unescape `$` there. Start such a program
   // through a shell, which makes its path an ordinary argument.
   const shell = /['"\\$\p{Cc}]/u.test(command[0] ?? '') ? ['/bin/sh', '-c', 'exec "$@"', 'potluck'] : []
+  const lowPriority =
+    '# The peer lowers its own priority, but that counts only within its control group.\nCPUWeight=30\n'
   return {
     name,
+    lowPriority,
     file: `${folder}/${name}.service`,
     text: `[Unit]
 Description=potluck, which keeps files together with other machines
@@ -99,9 +104,7 @@ ExecStart=${[...shell, ...command, '--home', home, 'start', '--no-create'].map(q
 Restart=on-failure
 RestartSec=10
 TimeoutStopSec=15
-# The peer lowers its own priority, but that counts only within its control group.
-CPUWeight=30
-
+${lowPriority}
 [Install]
 WantedBy=${forSystem ? 'multi-user' : 'default'}.target
 `,
