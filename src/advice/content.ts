@@ -13,7 +13,7 @@ export const removeAllPins = `'${commands.pinRm('REF')}' removes all of these pi
 
 export const pinBlockstoreData = `data that a program has put in the blockstore is copied only after '${commands.pinAdd('CID')}' of its root`
 
-export const changeExistingPins = `existing pins keep their number of copies; '${commands.pinAdd('REF')}' raises it to this setting, or lowers it after '${commands.pinRm('REF')}'`
+export const changeExistingPins = `existing pins keep their number of copies; '${commands.pinSetAll()}' changes it`
 
 export function pinNamed(cid: string): string {
   return `a name does not keep or replicate its content; '${commands.pinAdd(cid)}' does`

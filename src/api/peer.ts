@@ -163,6 +163,22 @@ export const peerStatus = object({
 })
 export type Status = TypeOf<typeof peerStatus>
 
+const stopCheck = object({
+  ok: flag('this member can stop without making anything unavailable'),
+  reasons: list(
+    object({
+      kind: word(
+        ['quorum', 'majority', 'transition', 'handoff', 'content', 'leaving', 'unchecked'],
+        'docs/reference/cluster.md describes each',
+      ),
+      message: text(),
+      peers: list(text<PeerId>(), 'the members that are awaited, if they are known'),
+    }),
+    'why it cannot',
+  ),
+})
+export type StopCheck = TypeOf<typeof stopCheck>
+
 const texts: Schema<readonly string[]> = list(text())
 const setting = either([text(), number(), flag(), texts])
 
@@ -193,7 +209,14 @@ export const peerOperations = {
     path: 'stop',
     summary: 'Stop this peer cleanly. Over HTTP the answer comes first, and the process exits within five seconds',
     allows: 'manage',
+    options: { check: optional(flag('stop nothing, and fail with STILL_NEEDED unless `stop/check` allows a stop')) },
     result: object({ pid: count('the ID of its process') }),
+  }),
+  stopCheck: operation({
+    path: 'stop/check',
+    summary: 'Check whether this member can stop without making anything unavailable; stops nothing',
+    allows: 'read',
+    result: stopCheck,
   }),
   ui,
 }

@@ -5,8 +5,21 @@ import type { PeerId } from '../core/peer.ts'
 import { byRef, copiesReport, keeping } from './content.ts'
 import { endingKeys } from './keys.ts'
 import { allowPartial } from './listing.ts'
-import { type OptionsOf, operation } from './operation.ts'
-import { count, flag, list, nullable, number, object, optional, record, type TypeOf, text, word } from './schema.ts'
+import { type OptionsOf, operation, positional } from './operation.ts'
+import {
+  count,
+  either,
+  flag,
+  list,
+  nullable,
+  number,
+  object,
+  optional,
+  record,
+  type TypeOf,
+  text,
+  word,
+} from './schema.ts'
 
 const place = object({
   peerId: text<PeerId>(),
@@ -141,6 +154,18 @@ const orphan = object({
 })
 export type OrphanInfo = TypeOf<typeof orphan>
 
+const pinsSet = object({
+  pins: list(
+    object({
+      cid: text(),
+      before: count('replicas that were requested before'),
+      copies: count('replicas that are requested now; 0 if the pin was removed meanwhile'),
+    }),
+  ),
+  notes: list(text(), 'where the effect is delayed, or less than was asked for'),
+})
+export type PinsSet = TypeOf<typeof pinsSet>
+
 export const pinOperations = {
   pinAdd: operation({
     path: 'pin/add',
@@ -149,6 +174,20 @@ export const pinOperations = {
     positional: byRef,
     options: keeping,
     result: pin,
+  }),
+  pinSet: operation({
+    path: 'pin/set',
+    summary: 'Change the number of copies of existing pins',
+    allows: 'write',
+    positional: positional<[ref?: string | string[]]>({
+      ref: optional(either([text(), list(text())], 'one or more pins; omit it with `all`')),
+    }),
+    options: {
+      copies: optional(count('the new number of replicas; required')),
+      all: optional(flag('change every pin of the cluster')),
+      lower: optional(flag('confirm that pins may get fewer copies; only an admin can lower them')),
+    },
+    result: pinsSet,
   }),
   pinRemove: operation({
     path: 'pin/rm',

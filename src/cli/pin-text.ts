@@ -15,10 +15,7 @@ import { expiresFlag } from './typed-flags.ts'
 
 /** Flags of commands that pin something. */
 export const keepFlags: [flag: string, explain: string][] = [
-  [
-    '--copies <n>',
-    `number of replicas, 1 to ${limits.copiesMax} (default: the 'copies' setting); to lower it, run 'pin rm' first`,
-  ],
+  ['--copies <n>', `number of replicas, 1 to ${limits.copiesMax} (default: the 'copies' setting); 'pin set' lowers it`],
   ['--wait <n>', 'wait until this many members have all of the content on disk'],
   ['--expires <time>', 'unpin after a duration or on a date: 30d, 2027-06-30'],
 ]

@@ -62,6 +62,7 @@ const table = {
   shortenRetention: { least: 'admin', text: 'shorten how long a folder keeps its versions' },
   removeSnapshot: { least: 'admin', text: 'remove a snapshot', writes: /^folder-snapshots\// },
   lowerSchedule: { least: 'admin', text: 'lower the number of scheduled snapshots' },
+  lowerCopies: { least: 'admin', text: 'lower the copies of a pin' },
   skipTrash: { least: 'admin', text: 'remove a pin without the trash' },
   manageOrphans: { least: 'admin', text: 'list, restore or release orphans', operation: 'pinOrphans' },
   readCustody: { least: 'admin', text: 'list the removed content that a machine still keeps' },

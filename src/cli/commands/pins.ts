@@ -4,7 +4,10 @@
 import * as commands from '../../advice/commands.ts'
 import type { PinInfo } from '../../api/pins.ts'
 import { systemClock } from '../../base/clock.ts'
-import { formatSize } from '../../core/units.ts'
+import { codeOf } from '../../base/errors.ts'
+import { counted, formatSize } from '../../core/units.ts'
+import { NodeError } from '../../peer/home/errors.ts'
+import { agrees, hasTerminal } from '../agree.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
@@ -66,9 +69,42 @@ export const registerPins: Register = (parent) => {
       output.say('data that another pin, a folder, a version, a link or a lock also needs stays stored')
     }),
   })
+  registerSet(pin)
   registerRestoreAndList(pin)
   registerOrphans(pin)
 }
+
+const registerSet: Register = (pin) =>
+  define(pin, {
+    name: 'set',
+    args: '[ref...]',
+    summary: 'change the number of copies of existing pins; lowering it asks first, and needs an admin',
+    flags: [
+      ['--copies <n>', 'the new number of replicas'],
+      ['--all', 'change every pin of the cluster'],
+      ['--yes', 'lower the number without asking'],
+    ],
+    examples: ['potluck pin set --copies 4 bafy…', 'potluck pin set --copies 2 --all --yes'],
+    action: onPeer(async ({ peer, output, signal }, refs, flags) => {
+      const { copies } = keepOptions({ copies: flags.copies })
+      const options = { copies, all: flags.all === true, signal }
+
+      const result = await peer.pinSet(refs, { ...options, lower: flags.yes === true }).catch(async (error) => {
+        if (codeOf(error) !== 'CONFIRMATION_NEEDED' || !hasTerminal()) throw error
+        if (!(await agrees(`Lower the number of copies to ${copies}, and release the others?`, signal)))
+          throw new NodeError('CONFIRMATION_NEEDED', 'not confirmed; no pin was changed')
+
+        return await peer.pinSet(refs, { ...options, lower: true })
+      })
+
+      for (const one of result.pins) {
+        const change = one.before === one.copies ? 'unchanged' : `was ${one.before}`
+        await output.result(one, `${one.cid}  ${counted(one.copies, 'copy', 'copies')} wanted (${change})`)
+      }
+      if (result.pins.length === 0) output.say('there are no pins')
+      for (const note of result.notes) output.say(note)
+    }),
+  })
 
 const registerOrphans: Register = (pin) => {
   define(pin, {

@@ -4,6 +4,7 @@ import { sleep, systemClock } from '../../base/clock.ts'
 import { BaseError, codeOf } from '../../base/errors.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
+import { requireMayStop } from '../../peer/health/stop-check.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { runningPeerProcess } from '../../peer/home/lock.ts'
 import type { Context } from '../context.ts'
@@ -16,12 +17,23 @@ export const registerStop: Register = (parent) =>
     name: 'stop',
     summary:
       'stop the running peer cleanly and wait until it has released its home directory; exits with code 6 if none is running',
-    examples: ['potluck stop', 'potluck --home /srv/potluck stop'],
-    async action(context) {
+    flags: [['--check', 'stop nothing; exit with code 4 and the reasons if stopping would make something unavailable']],
+    examples: ['potluck stop', 'potluck stop --check && potluck stop', 'potluck --home /srv/potluck stop'],
+    async action(context, _, { check }) {
+      if (check) return await checkOnly(context)
+
       const pid = await stopPeer(context)
       await context.output.result({ pid }, `stopped the peer in ${context.home.path} (process ${pid})`)
     },
   })
+
+async function checkOnly(context: Context): Promise<void> {
+  await using peer = await context.runningPeer()
+  const checked = await peer.stopCheck({ signal: context.signal })
+  requireMayStop(checked)
+
+  await context.output.result(checked, 'this member can stop without making anything unavailable')
+}
 
 /**
  * Stops the running peer, waits until it has stopped, and returns its process ID. Throws NO_PEER, HOME_BUSY, TIMED_OUT.

@@ -348,7 +348,10 @@ export function withoutRequests(pin: Pin, isOver: (pinRequest: PinRequest) => bo
   return { ...pin, pinRequests: pin.pinRequests.filter((pinRequest) => !isOver(pinRequest)), ended }
 }
 
-/** Splits a request ID. The request `abc` becomes `abc.1` in the trash, `abc.2` when it is restored, and so on. */
+/**
+ * Splits a request ID. The request `abc` becomes `abc.1` in the trash, `abc.2` when it is restored, and so on. A change
+ * of its copies adds an even number.
+ */
 export function turnsOf(id: string): { stem: string; turns: number } {
   const [stem = '', turns = '0'] = id.split('.')
   return { stem, turns: Number(turns) }

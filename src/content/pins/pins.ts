@@ -24,6 +24,7 @@ import { infoOfSet } from './groups/set-info.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
 import { pinTimes } from './limits.ts'
 import type { CoordinatorReport } from './messages.ts'
+import { countOnlyHere } from './only-here.ts'
 import { openParts, type Parts } from './parts.ts'
 import {
   decodePinOf,
@@ -55,6 +56,7 @@ import type {
 import { reasonToDrop } from './reconcile/release-proof.ts'
 import { restore, unpin } from './removing.ts'
 import type { PassedTime } from './retention.ts'
+import { type CopiesOptions, setCopies } from './set-copies.ts'
 import { waitingAnywhere } from './shortage.ts'
 import { infoOf, overruledBy } from './status.ts'
 import { trashOf } from './trash.ts'
@@ -142,6 +144,16 @@ export class Pins implements AsyncDisposable {
     if (this.#parts.holdings.repinned(pinKey(cid))) await this.register(cid, options)
 
     return await unpin(this.#parts, cid, options)
+  }
+
+  /**
+   * Changes the wanted copies of a pin, and returns the number that applies. Undefined if the content is not pinned.
+   * Throws PINS_UNREACHED, ROLE_REFUSED.
+   */
+  async setCopies(cid: CID, options: CopiesOptions): Promise<number | undefined> {
+    await this.register(cid, options)
+
+    return await setCopies(this.#parts, cid, options)
   }
 
   /** True if only the trash keeps the content, or its pin has ended and the copy here is about to be released. */
@@ -464,6 +476,11 @@ export class Pins implements AsyncDisposable {
   /** Repeats the audits on which `drained` relies. True if nothing remains to be handed over. */
   proveDrained({ signal }: Abortable = {}): Promise<boolean> {
     return this.#parts.reconciler.handover.proveAgain({ signal })
+  }
+
+  /** Audits the other holders of every local copy, and counts the pins and folders that none of them proves. */
+  countOnlyHere(options: Abortable): Promise<number> {
+    return countOnlyHere(this.#parts, options)
   }
 
   summary(): PinsSummary {

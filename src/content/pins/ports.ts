@@ -49,7 +49,7 @@ export interface PinRecords {
     key: string,
     value: Uint8Array,
     options: Abortable & { context: string },
-  ): Promise<{ acks: number; wanted: number }>
+  ): Promise<{ acks: number; wanted: number; siblings?: PinRecord['siblings'] }>
   /** Like `put`, but writes a removal. */
   remove(key: string, options: Abortable & { context: string }): Promise<unknown>
   list(

@@ -8,17 +8,26 @@ import { acceptPartial } from '../../core/inconclusive.ts'
 import { requireRight } from '../../core/rights.ts'
 import { PinsError } from './errors.ts'
 import type { Parts } from './parts.ts'
-import { cidsOf, cidVersionOf, encodePin, isTrash, isWanted, mergePins, type Pin, pinKey, pinOf } from './pin.ts'
-import type { PinRecord } from './ports.ts'
+import {
+  cidsOf,
+  cidVersionOf,
+  encodePin,
+  isRemoved,
+  isTrash,
+  isWanted,
+  mergePins,
+  type Pin,
+  pinKey,
+  pinOf,
+  turnsOf,
+} from './pin.ts'
+import type { ReadRecord } from './ports.ts'
 import { removedTag, removedVersion, restored, trashOf } from './trash.ts'
 import type { UnpinOptions } from './types.ts'
 
 /** See `Pins.unpin`. */
-export async function unpin(
-  deps: Parts,
-  cid: CID,
-  { signal, isFinal = false, isAutomatic = false, tag, onStillPinned }: UnpinOptions,
-): Promise<boolean> {
+export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promise<boolean> {
+  const { signal, isFinal = false, isAutomatic = false, tag, onStillPinned } = options
   const { records, time, reconciler, holdings, history } = deps
   if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
   const releases = history.mayRelease && !isAutomatic
@@ -39,7 +48,9 @@ export async function unpin(
   // Release custody first, so that the command can be repeated if this fails.
   if (releases && !isWanted(after)) await history.releasePin(cid, known, trashMs, { signal })
   if (known.pinRequests.length > 0) {
-    await records.put(key, encodePin(after), { context: record.context, signal })
+    const { siblings = [] } = await records.put(key, encodePin(after), { context: record.context, signal })
+    if (wasChanged(known, after, pinOf({ key, siblings })) && (await unpin(deps, cid, options))) return true
+
     await alignGroups(deps, after, signal)
   }
   // If the content was pinned here again meanwhile, that request has not ended, and the copy stays.
@@ -48,6 +59,16 @@ export async function unpin(
   reconciler.release([key])
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
+}
+
+/** True if a concurrent change of its copies (set-copies.ts) has kept a removed request alive. */
+function wasChanged(before: Pin, after: Pin, merged: Pin | undefined): boolean {
+  const removed = before.pinRequests.filter((request) => !after.pinRequests.some(({ id }) => id === request.id))
+  const active = merged?.pinRequests.filter((request) => !isRemoved(request)) ?? []
+
+  return active.some(({ id, copies }) =>
+    removed.some((one) => turnsOf(one.id).stem === turnsOf(id).stem && one.copies !== copies),
+  )
 }
 
 /** See `Pins.restore`. */
@@ -66,7 +87,7 @@ export async function restore(deps: Parts, cid: CID, { signal }: Abortable): Pro
 }
 
 /** Copies the pin's requests to its groups. If this fails, the pin's coordinator does it later. */
-async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
+export async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSignal | undefined): Promise<void> {
   if (pin.set)
     await pinSets
       .align(pin, pin.set, { signal })
@@ -74,11 +95,11 @@ async function alignGroups({ pinSets, log }: Parts, pin: Pin, signal: AbortSigna
 }
 
 /** Throws PINS_UNREACHED. */
-async function recordOf(
+export async function recordOf(
   { records }: Parts,
   cid: CID,
   { signal }: Abortable,
-): Promise<{ record: PinRecord; pin: Pin | undefined }> {
+): Promise<{ record: ReadRecord; pin: Pin | undefined }> {
   // Conclude that there is no pin only if enough owners answered. If too few answered but they have the pin, act on the
   // requests that they know.
   const record = acceptPartial(await records.get(pinKey(cid), { ownersOnly: true, signal }))

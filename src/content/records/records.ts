@@ -10,6 +10,7 @@ import { type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.t
 import { partitionOf } from '../../core/keyspace.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { obstaclesToAbsence, type RecordsObstacle } from './absence.ts'
 import { Acceptor } from './acceptor.ts'
 import { AntiEntropyWorker } from './anti-entropy.ts'
 import { Audience } from './audience.ts'
@@ -173,7 +174,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
       storage.watchers.gaps.emit('likely')
     }),
   )
-  const all = { ...components, coordinator, handOff, catchUp, reconfigurer, layoutWorker }
+  const all = { ...components, coordinator, antiEntropy, handOff, catchUp, reconfigurer, layoutWorker }
   const voting = options.isAvailableOnly ? [] : [layoutWorker]
   const workers = [hints, antiEntropy, handOff, new TombstoneCollector(components), catchUp, reporter, ...voting]
   return new Records({ ...all, strict: new StrictOperations(all), workers }, opening.move())
@@ -227,6 +228,7 @@ async function handleGossip(
 
 type OpenComponents = Components & {
   coordinator: QuorumCoordinator
+  antiEntropy: AntiEntropyWorker
   handOff: HandOffWorker
   catchUp: CatchUpWorker
   reconfigurer: Reconfigurer
@@ -430,6 +432,11 @@ export class Records implements AsyncDisposable {
     const isHandingOver = away.length === 0 && rings.earlier.length > 0 && handOff.toHandOver().length > 0
     const hasHints = replica.hints.owners().some((peer) => membership.member(peer)?.liveness === 'alive')
     return catchUp.hasComparedWithLiveMembers && !isHandingOver && !hasHints
+  }
+
+  /** Asks the other members whether every quorum would be met without this one. Empty if it would. */
+  obstaclesToAbsence(signal: AbortSignal): Promise<RecordsObstacle[]> {
+    return obstaclesToAbsence(this.#components, signal)
   }
 
   /** Changes the number of owners per key. */

@@ -27,7 +27,8 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
     blockstore: new Blocks(deps),
     topics: new Topics(deps),
     protocols,
-    stop: () => peer.shutDown().then(() => ({ pid: process.pid })),
+    stop: (options: Parameters<Peer['stop']>[0]) =>
+      options?.check ? local.stop(options) : peer.shutDown().then(() => ({ pid: process.pid })),
   })
   const whileOpen = <T>(work: () => T): T => {
     calls.requireOpen()

@@ -43,6 +43,7 @@ export type NodeErrorCode =
   | 'MOUNT_UNKNOWN'
   | 'MOUNT_UNSUPPORTED'
   | 'NO_HEIR'
+  | 'STILL_NEEDED'
   | 'LEFT_CLUSTER'
   | 'NO_MEMBER'
   | 'NO_PEER'
@@ -316,6 +317,7 @@ const meanings: Record<AnyErrorCode, Row> = {
   MOUNT_UNSUPPORTED: [failed, 501],
   LEFT_CLUSTER: [unavailable, 503],
   NO_HEIR: [unavailable, 503],
+  STILL_NEEDED: [unavailable, 503],
   NO_MEMBER: [refused, 403],
   NO_PEER: [noPeer, 503],
   NO_THUMBNAIL: [failed, 422],

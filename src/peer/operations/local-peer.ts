@@ -44,6 +44,7 @@ import { Uploads } from '../buckets/uploads.ts'
 import { Devices, wantsPairing } from '../devices/devices.ts'
 import { findingInfos } from '../health/findings/verdict.ts'
 import { Monitor } from '../health/problems/monitor.ts'
+import { checkStop, requireMayStop } from '../health/stop-check.ts'
 import type { Config } from '../home/config.ts'
 import { NodeError } from '../home/errors.ts'
 import { peerKits } from '../kits/kits.ts'
@@ -76,6 +77,7 @@ import { peerNames } from './names.ts'
 import { manageOrphans } from './orphans.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
+import { setPinCopies } from './pin-copies.ts'
 import {
   defaultLabelOf,
   listPins,
@@ -179,11 +181,7 @@ export class LocalPeer implements Peer {
     this.rpc = new Rpc({ ...parts, peer: this, pinning: () => this.#pinning })
     const endedKeys = (options: Abortable) => this.keys.ended(options)
     this.#monitor = new Monitor({ ...parts, ...settings, endedKeys, spaceSamples: () => this.overview.spaceSamples })
-    const dismiss: Peer['alerts']['dismiss'] = (id, options = {}) =>
-      this.#operations.run(options, (signal) =>
-        this.#monitor.dismiss(this.#needOnline(), id, { signal }).then(() => ({ id })),
-      )
-    this.alerts = { test: this.#monitor.alerts.test, dismiss }
+    this.alerts = { test: this.#monitor.alerts.test, dismiss: this.#dismiss }
     const isExposed = (zone: string, options: Abortable): Promise<boolean> => this.overview.isExposed(zone, options)
     const hooks = { observer: this.#monitor, beforeSnapshot: beforeSnapshot.bind(undefined, parts), isExposed }
     this.#lifecycle = new OnlineLifecycle(
@@ -205,13 +203,7 @@ export class LocalPeer implements Peer {
     this.page = new PageLinks(deps)
     this.#live = new Live(deps, pollersOf(this, deps.clock, settings.online))
     guardOperations(this, { home: deps.home, online: () => this.#online })
-    this.#scope.use(opened)
-    this.#scope.use(this.#lifecycle)
-    this.#scope.use(this.#monitor)
-    this.#scope.use(this.thumbnails)
-    this.#scope.defer(() => this.#operations.stop())
-    this.#scope.use(this.devices)
-    this.#scope.use(this.mounts)
+    this.#ownParts(opened)
     this.ended = deps.store.homeGone.then((error) => this.#end(error))
   }
 
@@ -274,6 +266,11 @@ export class LocalPeer implements Peer {
       })
       return (await waitForCopies(this.#pinning, cid, options, { ...kept, pinned: info })) ?? info
     })
+  }
+
+  readonly pinSet: Peer['pinSet'] = (ref, options) => {
+    const deps = { operations: this.#operations, reading: this.reading, pinning: () => this.#pinning }
+    return setPinCopies({ ...deps, online: () => this.#online }, ref, options)
   }
 
   readonly pinRemove: Peer['pinRemove'] = (ref, options) => this.#trash.pinRemove(ref, options)
@@ -490,7 +487,22 @@ export class LocalPeer implements Peer {
 
   readonly ui: Peer['ui'] = async (options = {}) =>
     wantsPairing(options) ? await this.devices.pair(options) : { url: this.page.link() }
-  readonly stop: Peer['stop'] = () => this.shutDown().then(() => ({ pid: process.pid }))
+  readonly stopCheck: Peer['stopCheck'] = (options = {}) =>
+    this.#operations.run(options, (signal) =>
+      checkStop(
+        { components: this.#needMember(), names: this.machineNames },
+        (options) => this.overview.risk(undefined, options),
+        signal,
+      ),
+    )
+
+  readonly stop: Peer['stop'] = async ({ check, ...options } = {}) => {
+    if (check) requireMayStop(await this.stopCheck(options))
+    else await this.shutDown()
+
+    return { pid: process.pid }
+  }
+
   /** The implementation of `stop`. A program that must close its own servers first replaces this function. */
   shutDown = (): Promise<void> => this.#close()
 
@@ -501,6 +513,22 @@ export class LocalPeer implements Peer {
   [Symbol.asyncDispose](): Promise<void> {
     return this.#close()
   }
+
+  /** The parts close in reverse order. */
+  #ownParts(opened: Scope): void {
+    this.#scope.use(opened)
+    this.#scope.use(this.#lifecycle)
+    this.#scope.use(this.#monitor)
+    this.#scope.use(this.thumbnails)
+    this.#scope.defer(() => this.#operations.stop())
+    this.#scope.use(this.devices)
+    this.#scope.use(this.mounts)
+  }
+
+  readonly #dismiss: Peer['alerts']['dismiss'] = (id, options = {}) =>
+    this.#operations.run(options, (signal) =>
+      this.#monitor.dismiss(this.#needOnline(), id, { signal }).then(() => ({ id })),
+    )
 
   #close(): Promise<void> {
     const { failures } = this.#deps.log

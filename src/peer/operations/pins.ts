@@ -379,6 +379,9 @@ function overruledNote({ copies }: PinRequestOptions, status: PinInfo): string |
     kept.push(status.expires === undefined ? 'does not expire' : `does not expire until ${status.expires}`)
   if (kept.length === 0) return undefined
 
+  if (!status.overruled?.includes('expiry'))
+    return `it was already pinned, and ${kept[0]}; to lower that, run '${commands.pinSet(status.cid, `${copies}`)}'`
+
   const removals = [status.cid, ...(status.alsoAs ? [status.alsoAs] : [])].map((cid) => `'${commands.pinRm(cid)}'`)
   return `it was already pinned, and ${kept.join(' and ')}; to lower that, run ${removals.join(' and ')} and pin it again`
 }

@@ -16,7 +16,7 @@ const storageOperations = new Set([
   ...['disks.add', 'disks.list', 'disks.remove', 'folders.locks', 'overview.activity'],
   // A machine may have had mounts before it became a storage machine.
   ...['mounts.list', 'mounts.remove'],
-  ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup'],
+  ...['peers', 'connect', 'members', 'machines', 'join', 'joinPreview', 'leave', 'wait', 'setup', 'stopCheck'],
 ])
 
 /** Status displays ask for these lists, which are empty on a storage machine. */

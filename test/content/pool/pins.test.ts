@@ -23,6 +23,19 @@ test('a large pin that was added twice frees its space when it is removed', asyn
   assert.equal(stored(world, large), 0)
 })
 
+test('the groups of a large pin follow a change of its copies', async () => {
+  using world = await worldOf([{}, {}, {}, {}])
+  const [anna, ben] = world
+  await world.call(anna.program.stream(large, 2))
+  await world.pass()
+
+  for (const copies of [3, 1]) {
+    await world.call(ben.program.pins.setCopies(large.root, { copies, mayLower: true }))
+    await world.pass(hourMs, 3)
+    assert.deepEqual(new Set(large.blocks.map(({ cid }) => world.holders(cid))), new Set([copies]))
+  }
+})
+
 test('the record of a removed pin stays until an absent member is back', async () => {
   using world = await worldOf([{}, {}, {}, {}, {}])
   const [anna, ...others] = world

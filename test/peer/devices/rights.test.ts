@@ -63,8 +63,8 @@ const allowed: Record<string, Row> = {
 }
 
 const denied = `
-  add get cat stat ls find export import dag/put dag/get pin/add pin/rm pin/restore pin/ls pin/orphans gc verify wait
-  peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop ui
+  add get cat stat ls find export import dag/put dag/get pin/add pin/set pin/rm pin/restore pin/ls pin/orphans gc verify wait
+  peers connect members machines leave forget recover invite role join join/preview invite/preview setup/apply rotate doctor config stop stop/check ui
   name/get name/set name/rm name/ls name/watch name/history name/policy name/policies name/publish name/resolve
   folder/put folder/places folder/grant folder/revoke folder/key folder/recover folder/select folder/pause folder/resume
   folder/create folder/share folder/open folder/set folder/scan folder/merge folder/accept folder/revert folder/purge folder/rm folder/close

@@ -46,6 +46,7 @@ const comparisons = {
   'folders.status': { facts: (all) => all.map(({ name, files, size, keepMs }) => [name, files, size, keepMs]) },
   'overview.activity': { facts: (all) => all.filter(({ about }) => about === 'content') },
   'overview.risk': { facts: ({ verdict }) => verdict, isMarked: ({ verdict }) => verdict !== 'nothing' },
+  stopCheck: { facts: ({ ok }) => ok, isMarked: ({ ok }) => !ok },
   'overview.search': { facts: (all) => each('name')(all.filter(({ folder }) => !folder)) },
   'overview.space': local,
   'disks.list': local,

@@ -21,6 +21,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'dag/put': [...keeping, 'offload', 'label'],
   'dag/get': ['ref'],
   'pin/add': ['ref', ...keeping],
+  'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
   'pin/restore': ['ref'],
   'pin/ls': ['partial', 'removed'],

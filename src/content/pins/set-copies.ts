@@ -1,0 +1,106 @@
+// Changes the wanted copies of an existing pin. Each request is replaced by its successor, as in the trash, so members
+// of every release merge the change alike. Coordinators then add holders, or release them once the others are proven.
+import type { CID } from 'multiformats/cid'
+import * as contentAdvice from '../../advice/content.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { requireRight } from '../../core/rights.ts'
+import { PinsError } from './errors.ts'
+import { pinLimits } from './limits.ts'
+import type { Parts } from './parts.ts'
+import {
+  copiesOf,
+  encodePin,
+  hasUnreadable,
+  isRemoved,
+  isWanted,
+  type Pin,
+  type PinRequest,
+  pinOf,
+  turnsOf,
+  withoutRequests,
+} from './pin.ts'
+import { alignGroups, recordOf } from './removing.ts'
+
+export interface CopiesOptions extends Abortable {
+  copies: number
+  /** Without it, a pin that has more copies is left alone. */
+  mayLower: boolean
+}
+
+/** Room that an ID keeps for later removals and restores. */
+const spareTurns = 1_000
+
+/** See `Pins.setCopies`. */
+export async function setCopies(
+  parts: Parts,
+  cid: CID,
+  { copies, mayLower, signal }: CopiesOptions,
+): Promise<number | undefined> {
+  const { records, time, rights, self } = parts
+  const { record, pin } = await recordOf(parts, cid, { signal })
+  // An outdated value could bring back a removed pin.
+  if (record.stale) {
+    const why = `too few machines answered to change the copies of ${cid}; try again when more are online`
+    throw new PinsError('PINS_UNREACHED', why, { retryable: true })
+  }
+  if (hasUnreadable(record)) throw new PinsError('PIN_INVALID', `this potluck cannot read the pin of ${cid}; update it`)
+  if (!pin || !isWanted(pin)) return undefined
+
+  const isLower = copies < copiesOf(pin)
+  if (copies === copiesOf(pin) || (isLower && !mayLower)) return copiesOf(pin)
+  if (isLower) requireRight(rights, self, 'lowerCopies')
+
+  const after = withCopies(pin, copies, time.nowMs())
+  const { key, context } = record
+  const { siblings = [] } = await records.put(key, encodePin(after), { context, signal })
+
+  const concurrent = siblings.flatMap((sibling) => pinOf({ key, siblings: [sibling] }) ?? [])
+  const revived = activeIn(after).filter((request) => concurrent.some((other) => hasRemoved(other, request)))
+  const final = revived.length > 0 ? await withdraw(parts, cid, revived, { signal }) : after
+  if (final) await alignGroups(parts, final, signal)
+
+  return final && isWanted(final) ? copiesOf(final) : undefined
+}
+
+const activeIn = ({ pinRequests }: Pin): PinRequest[] => pinRequests.filter((request) => !isRemoved(request))
+const stemOf = ({ id }: { id: string }): string => turnsOf(id).stem
+
+/** The new IDs depend on `copies`, so concurrent changes both survive a merge, and the higher number applies. */
+function withCopies(pin: Pin, copies: number, nowMs: number): Pin {
+  const known = Map.groupBy([...pin.pinRequests, ...pin.ended], stemOf)
+  const successors = Array.from(Map.groupBy(activeIn(pin), stemOf), ([stem, requests]): PinRequest => {
+    const last = Math.max(...known.get(stem)!.map(({ id }) => turnsOf(id).turns))
+    const turns = last + (last % 2) + 2 * copies
+    if (`${stem}.${turns + spareTurns}`.length > pinLimits.requestIdCharactersMax)
+      throw new PinsError('COPIES_INVALID', `${pin.cid} has been changed too often; ${contentAdvice.removeAllPins}`)
+
+    const longest = requests.find(({ expiresMs }) => expiresMs === undefined) ?? requests[0]!
+    return { ...longest, id: `${stem}.${turns}`, copies }
+  })
+
+  const rest = withoutRequests(pin, (request) => !isRemoved(request), nowMs)
+  return { ...rest, pinRequests: [...rest.pinRequests, ...successors].sort((a, b) => (a.id < b.id ? -1 : 1)) }
+}
+
+/** True if a value of the record has ended a predecessor of the request, and left no active successor. */
+function hasRemoved(other: Pin, request: PinRequest): boolean {
+  const isRelated = (one: { id: string }): boolean => stemOf(one) === stemOf(request)
+
+  return other.ended.some(isRelated) && !activeIn(other).some(isRelated)
+}
+
+/** Ends the new requests that would undo a concurrent removal. */
+async function withdraw(
+  parts: Parts,
+  cid: CID,
+  revived: readonly PinRequest[],
+  { signal }: Abortable,
+): Promise<Pin | undefined> {
+  const { record, pin } = await recordOf(parts, cid, { signal })
+  if (!pin) return undefined
+
+  const after = withoutRequests(pin, ({ id }) => revived.some((one) => one.id === id), parts.time.nowMs())
+  await parts.records.put(record.key, encodePin(after), { context: record.context, signal })
+
+  return after
+}

@@ -1,0 +1,119 @@
+// Determines whether the records would keep their quorums without this member. Only the members count that answer now
+// and have compared their records with this one, which also brings a restarted member up to date.
+import { withDeadline } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { partitionCount } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { Membership } from '../../core/ports.ts'
+import type { AntiEntropyWorker } from './anti-entropy.ts'
+import type { RecordsClient } from './peers.ts'
+import type { Replica } from './replica.ts'
+import type { Rings } from './rings.ts'
+import { deciders, isMet, isVoter, majority, ownersOf, viewOfVoters } from './strict/layout.ts'
+import type { LayoutStore } from './strict/layout-store.ts'
+import { electorateOf } from './strict/voting.ts'
+import { expect } from './sync.ts'
+
+interface AbsenceDeps {
+  membership: Membership
+  rings: Rings
+  layouts: LayoutStore
+  replica: Replica
+  peers: RecordsClient
+  antiEntropy: AntiEntropyWorker
+  clock: Clock
+  log: Log
+}
+
+export interface RecordsObstacle {
+  kind: 'quorum' | 'majority' | 'transition' | 'handoff'
+  /** The needed members that did not answer. */
+  silent: PeerId[]
+  /** The needed members that answered, but lack records or their vote. */
+  behind: PeerId[]
+}
+
+interface Answered {
+  voterId: string
+  isCaughtUp: boolean
+}
+
+/** A member that needs longer to answer and to compare its records is not ready to take over. */
+const answerMs = 10_000
+
+/** What would be unavailable without this member. Empty if nothing would. */
+export async function obstaclesToAbsence(deps: AbsenceDeps, signal: AbortSignal): Promise<RecordsObstacle[]> {
+  const { membership, rings, layouts, replica } = deps
+  const { self } = membership
+  const { epoch } = rings
+  const answers = await askMembers(deps, signal)
+
+  const obstacles: RecordsObstacle[] = []
+  const add = (kind: RecordsObstacle['kind'], lacking: readonly PeerId[] | undefined): void => {
+    if (!lacking) return
+
+    const others = lacking.filter((peer) => peer !== self)
+    const { silent = [], behind = [] } = Object.groupBy(others, (peer) => (answers.has(peer) ? 'behind' : 'silent'))
+    obstacles.push({ kind, silent, behind })
+  }
+
+  const partitions = [...Array(partitionCount).keys()]
+  const isCaughtUp = (peer: PeerId): boolean => answers.get(peer)?.isCaughtUp === true
+  const groups = partitions.flatMap((partition) => rings.groups(partition))
+  // A stand-in may be part of any partition's quorum.
+  const needed = groups.filter((owners) => owners.includes(self) || replica.hints.size > 0)
+  add('quorum', lackingIn(needed, isCaughtUp))
+
+  const undelivered = replica.hints.owners().filter((peer) => answers.has(peer))
+  if (undelivered.length > 0 || epoch !== rings.epoch) add('handoff', undelivered)
+
+  if (!layouts.current) return obstacles
+  const { voters, previous } = layouts.current
+  const hasVote = (peer: PeerId): boolean => isCaughtUp(peer) && isVoter(voters, peer, answers.get(peer)?.voterId)
+  const electorates = [deciders(voters).owners, ...partitions.map((partition) => ownersOf(voters, partition))]
+  const own = electorates.filter((owners) => owners.includes(self))
+  add('majority', lackingIn(own, hasVote))
+
+  const planned = electorateOf(rings.view)
+  const isChanging = previous !== null || viewOfVoters(voters).epoch !== planned.epoch
+  const takesPart = [...voters, ...(previous ?? []), ...planned.members].some(({ peer }) => peer === self)
+  if (isChanging && takesPart) add('transition', [])
+
+  return obstacles
+}
+
+/** The members that do not count, of the groups without a majority. Undefined if every group has one. */
+function lackingIn(groups: readonly (readonly PeerId[])[], counts: (peer: PeerId) => boolean): PeerId[] | undefined {
+  const short = groups.filter((owners) => !isMet(majority(owners), counts))
+
+  return short.length > 0 ? [...new Set(short.flat())].filter((peer) => !counts(peer)) : undefined
+}
+
+async function askMembers(deps: AbsenceDeps, signal: AbortSignal): Promise<Map<PeerId, Answered>> {
+  const { membership, peers, antiEntropy, clock, log } = deps
+  const answers = new Map<PeerId, Answered>()
+
+  const ask = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
+    const { id: voterId } = expect(await peers.ask(peer, { type: 'status' }, { signal }), 'status')
+    answers.set(peer, { voterId, isCaughtUp: false })
+
+    await antiEntropy.compareWith(peer, signal)
+    const { isReceiving } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
+    answers.set(peer, { voterId, isCaughtUp: !isReceiving })
+  }
+
+  const asking = membership
+    .members()
+    .filter(({ peer, state, liveness }) => peer !== membership.self && state !== 'left' && liveness !== 'dead')
+    .map(({ peer }) =>
+      withDeadline(clock, answerMs, 'comparing records', (signal) => ask(peer, signal), { signal }).catch((error) =>
+        log.debug(`${peer} cannot take over this member's records: ${sentenceOf(error)}`),
+      ),
+    )
+  await Promise.all(asking)
+  signal.throwIfAborted()
+
+  return answers
+}

@@ -1,0 +1,117 @@
+// `stop --check`: whether this member can stop without making anything unavailable. What cannot be verified now is a
+// reason not to stop.
+import * as commands from '../../advice/commands.ts'
+import type { StopCheck } from '../../api/peer.ts'
+import type { RiskFinding, RiskReport } from '../../api/risk.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { sentenceOf } from '../../base/errors.ts'
+import type { RecordsObstacle } from '../../content/records/absence.ts'
+import type { PeerId } from '../../core/peer.ts'
+import { counted } from '../../core/units.ts'
+import { NodeError } from '../home/errors.ts'
+import type { Components } from '../node/assemble.ts'
+import type { MachineNames } from '../node/machines.ts'
+
+type Reason = StopCheck['reasons'][number]
+type Circle = Pick<Components, 'records' | 'pins'>
+type Cluster = { components: Components; names: MachineNames }
+type Risk = (options: Abortable) => Promise<RiskReport>
+
+export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSignal): Promise<StopCheck> {
+  const { components } = cluster
+  const { members, ledger } = components
+
+  const circles: Circle[] = ledger.roleOf(members.self) === 'storage' ? [] : [components]
+  const vault = components.vault()
+  if (vault && !ledger.isEmpty) circles.push(vault)
+
+  const unchecked = (error: unknown): Reason[] => {
+    signal.throwIfAborted()
+    return [{ kind: 'unchecked', message: `the check is incomplete: ${sentenceOf(error)}`, peers: [] }]
+  }
+  const ofContent = await contentReasons(circles, risk, signal).catch(unchecked)
+  // The content may take minutes, so the quorums come last.
+  const ofRecords = await recordReasons(cluster, circles, signal).catch(unchecked)
+
+  const reasons = [...ofRecords, ...ofContent]
+  if (members.member(members.self)?.state === 'leaving') {
+    const message = `it is leaving, which a restart would cancel; '${commands.leave()}' finishes that`
+    reasons.unshift({ kind: 'leaving', message, peers: [] })
+  }
+
+  return { ok: reasons.length === 0, reasons: [...new Map(reasons.map((one) => [one.message, one])).values()] }
+}
+
+/** Throws STILL_NEEDED. */
+export function requireMayStop({ ok, reasons }: StopCheck): void {
+  if (ok) return
+
+  const why = reasons.map(({ message }) => message).join('; ')
+  throw new NodeError('STILL_NEEDED', `do not stop this member now: ${why}`, { retryable: true })
+}
+
+const effects: Record<RecordsObstacle['kind'], string> = {
+  quorum: 'some records would have no quorum',
+  majority: 'strict operations and S3 writes would have no majority',
+  transition: 'the votes of strict operations are still moving after a change of members',
+  handoff: 'records are still on their way to other members',
+}
+
+async function recordReasons(cluster: Cluster, circles: readonly Circle[], signal: AbortSignal): Promise<Reason[]> {
+  const { members } = cluster.components
+  // No other member needs the quorums of a lone machine. Its data is reported as content.
+  if (members.members().every(({ peer, state }) => peer === members.self || state === 'left')) return []
+
+  const named = (peers: readonly PeerId[], state: string): string[] =>
+    peers.map((peer) => `${cluster.names.get(peer) ?? peer} ${state}`)
+  const obstacles = await Promise.all(circles.map(({ records }) => records.obstaclesToAbsence(signal)))
+
+  return obstacles.flat().map(({ kind, silent, behind }) => {
+    const causes = [...named(silent, 'does not answer'), ...named(behind, 'has not caught up')]
+    if (causes.length === 0 && (kind === 'quorum' || kind === 'majority'))
+      causes.push('that takes at least three members with space, and three copies')
+
+    const message = causes.length > 0 ? `${effects[kind]} (${causes.join(', ')})` : effects[kind]
+    return { kind, message, peers: [...silent, ...behind] }
+  })
+}
+
+/** The other kinds of risk concern rights, or local files that no other member can read now either. */
+const atRisk: Partial<Record<RiskFinding['kind'], string>> = {
+  files: 'files',
+  versions: 'earlier versions',
+  changes: 'the latest changes',
+  pins: 'pins',
+  names: 'names',
+  records: 'records',
+  encrypted: 'private folders',
+  blockstore: 'unpinned blocks',
+}
+
+async function contentReasons(circles: readonly Circle[], risk: Risk, signal: AbortSignal): Promise<Reason[]> {
+  const { findings } = await risk({ signal })
+  const reasons = findings.flatMap((finding) => reasonOf(finding) ?? [])
+  if (reasons.length > 0) return reasons
+
+  let count = 0
+  for (const { pins } of circles) count += await pins.countOnlyHere({ signal })
+  if (count === 0) return []
+
+  const message = `no other member could prove a copy of ${counted(count, 'pin or folder', 'pins or folders')} now`
+  return [{ kind: 'content', message, peers: [] }]
+}
+
+function reasonOf({ kind, severity, count, folder, obstacles, why, unreadable }: RiskFinding): Reason | undefined {
+  const peers = [...new Set(obstacles.flatMap(({ peerId }) => peerId ?? []))]
+  const place = folder === undefined ? '' : ` of the folder ${folder}`
+
+  if (kind === 'unchecked')
+    return { kind, message: `the check${place} is incomplete: ${why ?? 'too few members answered'}`, peers }
+  if (kind === 'soleReader' && severity === 'unknown')
+    return { kind: 'content', message: `no other reader${place || ' of a private folder'} is online`, peers }
+  if (!atRisk[kind] || unreadable) return undefined
+
+  const details = `${count > 0 ? `${count}, ` : ''}see '${commands.risk()}'`
+  const message = `${atRisk[kind]}${place} have no proven copy on another member that answers (${details})`
+  return { kind: 'content', message, peers }
+}

@@ -1,0 +1,104 @@
+// `pin set`: changes the copies of some or all existing pins. Every pin is looked up before the first is changed.
+import { CID } from 'multiformats/cid'
+import * as commands from '../../advice/commands.ts'
+import type { OptionsOf } from '../../api/operation.ts'
+import type { PinInfo, PinsSet, pinOperations } from '../../api/pins.ts'
+import type { Abortable } from '../../base/abort.ts'
+import { eachOf } from '../../base/parallel.ts'
+import { requireRight } from '../../core/rights.ts'
+import { counted } from '../../core/units.ts'
+import { NodeError } from '../home/errors.ts'
+import { rootOf } from './content.ts'
+import { holdersPossible, listPins, pinStatus, requireValidPinRequest } from './pins.ts'
+import type { KeyOptions } from './reading.ts'
+import type { TrashDeps } from './trash.ts'
+
+/** Enough writes to share their flushes, and few enough to leave room for other requests. */
+const writesAtOnce = 8
+
+export function setPinCopies(
+  deps: TrashDeps,
+  given: string | string[] | undefined,
+  { copies, all = false, lower = false, ...options }: OptionsOf<typeof pinOperations.pinSet> & KeyOptions = {},
+): Promise<PinsSet> {
+  return deps.operations.run(options, async (signal) => {
+    const refs = [given ?? []].flat()
+    const hasRefs = refs.length > 0
+    if (copies === undefined) throw new NodeError('REQUEST_INVALID', 'give the number of copies with --copies')
+    if (all === hasRefs) throw new NodeError('REQUEST_INVALID', 'either name the pins, or give --all')
+    requireValidPinRequest(deps.pinning(), { copies })
+
+    const { pins, ledger, members } = deps.online()!.components
+    const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
+    const lowered = chosen.filter((pin) => pin.copies > copies).length
+    if (lowered > 0) requireRight(ledger, members.self, 'lowerCopies')
+    if (lowered > 0 && !lower) throw unconfirmed(lowered, copies)
+
+    const results = chosen.map(({ cid, copies: before }) => ({ cid, before, copies }))
+    await eachOf(results, writesAtOnce, async (result) => {
+      result.copies = (await pins.setCopies(CID.parse(result.cid), { copies, mayLower: lower, signal })) ?? 0
+    })
+
+    return { pins: results, notes: notesOf(deps, results, { copies, all }) }
+  })
+}
+
+type Chosen = Pick<PinInfo, 'cid' | 'copies'>
+
+/** A pin that is not recorded yet is about to get the default number of copies. */
+function chosenOf({ pinning }: TrashDeps, { cid, copies, size }: PinInfo): Chosen {
+  return { cid, copies: size === null ? pinning().copies : copies }
+}
+
+const isOfFolder = ({ open }: PinInfo): boolean => open !== undefined
+
+async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]> {
+  const chosen: Chosen[] = []
+  for await (const pin of listPins(deps.pinning(), { signal })) if (!isOfFolder(pin)) chosen.push(chosenOf(deps, pin))
+
+  return chosen
+}
+
+async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abortable & KeyOptions): Promise<Chosen[]> {
+  const chosen = new Map<string, Chosen>()
+  for (const ref of refs) {
+    const pin = await deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
+      pinStatus(deps.pinning(), await rootOf(content, resolved, signal), { signal }),
+    )
+    if (isOfFolder(pin)) throw new NodeError('REQUEST_INVALID', `${ref} belongs to a folder, which sets its copies`)
+
+    chosen.set(pin.cid, chosenOf(deps, pin))
+  }
+
+  return [...chosen.values()]
+}
+
+function unconfirmed(pins: number, copies: number): NodeError {
+  const effect = `this lowers ${counted(pins, 'pin')} to ${counted(copies, 'copy', 'copies')} and releases the others`
+
+  return new NodeError('CONFIRMATION_NEEDED', `${effect}; confirm that with --yes, or the option 'lower'`)
+}
+
+function notesOf(
+  { pinning, online }: TrashDeps,
+  results: PinsSet['pins'],
+  { copies, all }: { copies: number; all: boolean },
+): string[] {
+  const notes: string[] = []
+
+  const missed = results.filter((one) => one.copies !== copies).length
+  if (missed > 0) notes.push(`${counted(missed, 'pin was', 'pins were')} changed or removed meanwhile, and not set`)
+
+  const possible = holdersPossible(pinning(), undefined)
+  if (copies > possible) notes.push(`only ${counted(possible, 'member')} can hold a copy; more are made as others join`)
+
+  if (results.some(({ before }) => before > copies)) {
+    notes.push('surplus copies are released once the others are proven; a machine that made a pin keeps its own copy')
+    if (online()?.components.circles.readable.rights.isRestricted)
+      notes.push('the cluster has non-admins, so the released copies stay in custody for 7 days')
+  }
+
+  if (all && copies !== pinning().copies) notes.push(`folders and new pins follow '${commands.configCopies()}'`)
+
+  return notes
+}
