@@ -46,6 +46,10 @@ export function recover({ allSleep }: { allSleep: boolean }): string {
 
 export const awaitOrForget = `try again when more machines are online, or run '${commands.forget('MACHINE')}' for each that is gone for good`
 
+export function meetCluster(met: number): string {
+  return `start the other members ('${commands.doctor()}' checks the connection), or if there are no more, run '${commands.config('cluster.expect', String(met))}' and restart`
+}
+
 export const seeRecovery = `see '${commands.recover()}'`
 
 export function startFounders(names: string | undefined): string {

@@ -26,6 +26,7 @@ const programGroups: Groups = {
     leave: "hand off this machine's data and leave the cluster",
     forget: 'remove a permanently lost machine',
     rotate: 'replace the cluster secret',
+    secret: 'print the secret for a new cluster of servers',
   },
   'Access to files': {
     link: 'share or receive files through a URL',

@@ -28,6 +28,7 @@ import { registerOverview } from './commands/overview.ts'
 import { registerPins } from './commands/pins.ts'
 import { registerRead } from './commands/read.ts'
 import { registerRisk } from './commands/risk.ts'
+import { registerSecret } from './commands/secret.ts'
 import { registerSetup } from './commands/setup.ts'
 import { registerShell } from './commands/shell.ts'
 import { registerSim } from './commands/sim.ts'
@@ -75,6 +76,7 @@ export function program(): Command {
     registerKeys,
     registerKits,
     registerCluster,
+    registerSecret,
     registerMembers,
     registerStatus,
     registerAlerts,

@@ -44,6 +44,10 @@ export const registerStart: Register = (parent) =>
         '--bootstrap <multiaddr...>',
         "peers to contact in order to discover others; 'public': the well-known IPFS peers",
       ],
+      [
+        '--secret-file <path>',
+        'make a new home directory a member of the cluster with this secret; needs cluster.expect',
+      ],
       ['--network <kind>', 'private (default: only machines with the secret connect) or open (public IPFS)'],
       ['--name <name>', 'name of this machine (default: the host name)'],
       ['--zone <name>', 'location of this machine; copies are spread across zones'],
@@ -77,7 +81,7 @@ export const registerStart: Register = (parent) =>
         )
       await context.requireOwner()
       if (opens && (await isTaken(context.home))) await openRunningPage(context)
-      else await start(context, settings, { form, opens })
+      else await start(context, settings, { form, opens, secretFile: flags.secretFile as string | undefined })
     },
   })
 
@@ -131,7 +135,7 @@ function followNames(output: Context['output'], peer: Pick<LocalPeer, 'follow'>)
 async function start(
   context: Context,
   flags: Partial<Config>,
-  { form, opens }: { form: LogForm; opens: boolean },
+  { form, opens, secretFile }: { form: LogForm; opens: boolean; secretFile: string | undefined },
 ): Promise<void> {
   const { home, output } = context
   const fromEnvironment = settingsOfEnvironment(flags, output)
@@ -153,11 +157,12 @@ async function start(
     doing: 'start',
     flags: given,
     fromEnvironment,
+    secretFile,
     log,
     signal,
     hasDesktop: true,
   })
-  if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings))
+  if (!wasStarted) log.info(createdText(home.path, isNew, peer.settings, secretFile))
   peer.shutDown = async () => stop.abort(new Interrupted('request'))
   await using scope = new Scope()
   const deps = { peer, home, log, scope }
@@ -210,8 +215,9 @@ function hasKeys(home: Context['home']): boolean {
 }
 
 /** The message for a first start. `isNew` is false if another command had created the home directory, without keys. */
-function createdText(path: string, isNew: boolean, { network }: Config): string {
-  const what = network === 'private' ? 'a new identity and a new cluster' : 'a new identity'
+function createdText(path: string, isNew: boolean, { network }: Config, secretFile: string | undefined): string {
+  const cluster = secretFile ? `the cluster secret of ${secretFile}` : 'a new cluster'
+  const what = network === 'private' ? `a new identity and ${cluster}` : 'a new identity'
   return `created ${isNew ? `a new home directory in ${path}, with ${what}` : `${what} in ${path}`}; if you expected an existing one, stop this peer and check that its disk is mounted`
 }
 

@@ -236,7 +236,7 @@ export class QuorumCoordinator {
    */
   async #doubt(key: string, { plan, asked, call, searched }: ShortRead, outcome: Outcome): Promise<Error | undefined> {
     const { silence, membership, rules } = this.#deps
-    const about = { unknown: `cannot tell whether '${shownKey(key)}' exists`, partition: partitionOf(key) }
+    const about = { unknown: `cannot tell whether '${shownKey(key)}' exists`, partition: partitionOf(key), prefix: key }
     const isSlow = (peer: PeerId): boolean => plan.livenessOf(peer) === 'alive' && !call.answers.has(peer)
 
     for (;;) {

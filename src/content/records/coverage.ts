@@ -164,7 +164,7 @@ export class CatchUpWorker extends WakeableWorker {
 
   async step(signal: AbortSignal): Promise<StepResult> {
     const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
-    if (coverage.isCurrent || layouts.hasMetNobody || !rings.stays)
+    if (coverage.isCurrent || layouts.lacksCluster || !rings.stays)
       return { next: 'later', delayMs: strictTimes.retry.mostMs }
     if (this.#progress.ring !== this.#ring)
       this.#progress = { ring: this.#ring, compared: new Set(), heard: new Set(), attempts: 0 }

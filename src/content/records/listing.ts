@@ -94,7 +94,7 @@ export async function listRecords(
     return new Inconclusive(listed, new RecordsError('QUORUM_UNAVAILABLE', sentence, { retryable: true }))
   }
 
-  const doubt = deps.silence.doubt({ silent: unreached, established, empty }, { unknown })
+  const doubt = deps.silence.doubt({ silent: unreached, established, empty }, { unknown, prefix })
   return doubt ? new Inconclusive(listed, doubt) : listed
 }
 

@@ -3,6 +3,7 @@
 // received. Keys that it still owns are safe, because deleting a tombstone needs every owner's confirmation, but its
 // copies of other keys could resurrect removed values. Absence is measured in wall time; a wrong clock makes the peer
 // cautious, but does not make it forget records.
+
 import type { Clock } from '../../base/clock.ts'
 import type { ActivityDeps } from '../../core/activities.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -10,11 +11,13 @@ import type { Membership, Table } from '../../core/ports.ts'
 import { count, message } from '../../core/shapes.ts'
 import { times } from '../../core/times.ts'
 import { invalid } from './errors.ts'
+import type { Formation } from './formation.ts'
 import { completeRow, lastMetRow } from './rows.ts'
 
 export interface ReadinessDeps extends ActivityDeps {
   membership: Membership
   table: Table
+  formation: Formation
   clock: Clock
 }
 
@@ -70,7 +73,7 @@ export class Readiness {
     if (!this.#met) return
     // Stay incomplete while an invited peer knows no other member. There must be some: it has not learned of them yet,
     // or has lost them in a crash.
-    if (this.hasMetNobody) return
+    if (this.hasMetNobody || this.#deps.formation.isWaiting) return
     if (peer) this.#met.add(peer)
     const isOpen = (other: PeerId) => other !== membership.self && !this.#met?.has(other)
     if (membership.view().members.some((member) => member.capacity > 0 && isOpen(member.peer))) return

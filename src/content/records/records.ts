@@ -4,6 +4,7 @@
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { copyOf } from '../../base/bytes.ts'
 import { sentenceOf } from '../../base/errors.ts'
+import { logged } from '../../base/failures.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Worker } from '../../base/worker.ts'
 import { type Concluded, Inconclusive, mapRead } from '../../core/inconclusive.ts'
@@ -22,6 +23,7 @@ import { Dots } from './dots.ts'
 import { decodeSet, keyFault, parseVersion } from './encoding.ts'
 import { RecordsError } from './errors.ts'
 import { Followers } from './followers.ts'
+import { Formation } from './formation.ts'
 import { Gossip, type News } from './gossip.ts'
 import { GroupCommitTable } from './group-commit.ts'
 import { HandOffWorker } from './hand-off.ts'
@@ -50,6 +52,7 @@ import type {
   Found,
   GetOptions,
   GetResult,
+  Level,
   Listed,
   ListedVersions,
   ListOptions,
@@ -75,7 +78,7 @@ const protocol = '/potluck/records/1.0.0'
 const writeIdBytes = 12
 
 /** Opens the parts that keep state on this peer. */
-async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvited }: RecordsOptions) {
+async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvited, expected = 0 }: RecordsOptions) {
   const { membership, signer, clock, random, log, rules = realRules, clusterTable = deps.table } = deps
   const table = new GroupCommitTable(deps.table)
   const rings = await Rings.open({ membership, table, rules }, { copies })
@@ -88,9 +91,15 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const verifier = new Verifier(signer, deps.permits)
   const replica = new Replica({ table, dots, rings, rules, verifier, clock })
   const acceptor = new Acceptor({ table, replica, verifier })
-  const readiness = new Readiness({ ...deps, table }, { isInvited })
+
+  const formation = new Formation({ membership, clusterTable }, { expected })
+  const saveFormation = (): void => void formation.save().catch(logged(log, 'note that the cluster has formed'))
+  saveFormation()
+  opening.defer(membership.onChange(saveFormation))
+
+  const readiness = new Readiness({ ...deps, table, formation }, { isInvited })
   const layouts = await LayoutStore.open(
-    { ...deps, clusterTable },
+    { ...deps, clusterTable, formation },
     { store: dots.store, isInvited, isComplete: !readiness.isIncomplete },
   )
   opening.defer(() => layouts.close())
@@ -111,9 +120,21 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const stores = { table, clusterTable, rings, dots, replica, acceptor, readiness, layouts, coverage, registers }
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   const labels = new MachineLabels()
-  const silence = new SilenceJudge({ membership, rings, coverage, labels, log })
+  const silence = new SilenceJudge({ membership, rings, coverage, formation, labels, log })
   const audience = new Audience({ membership, clock })
-  return { ...deps, ...stores, audience, listingHooks, rules, verifier, watchers, followers, labels, silence }
+  return {
+    ...deps,
+    ...stores,
+    audience,
+    listingHooks,
+    rules,
+    verifier,
+    watchers,
+    followers,
+    labels,
+    silence,
+    formation,
+  }
 }
 
 /** Opens this peer's part of the records. The caller must run the `workers`. Closing keeps the table's data. */
@@ -241,6 +262,7 @@ export class Records implements AsyncDisposable {
   /** Background work such as hint delivery, anti-entropy and hand-off. The caller must run these. */
   readonly workers: Worker[]
   readonly votes: Votes
+  readonly formation: Pick<Formation, 'isWaiting' | 'require'>
   readonly #components: OpenComponents
   readonly #scope: Scope
 
@@ -249,6 +271,7 @@ export class Records implements AsyncDisposable {
     this.#scope = scope
     this.workers = components.workers
     this.votes = votesOf(components)
+    this.formation = components.formation
   }
 
   /** The value of a key. Inconclusive if only silent members may have one. Throws KEY_INVALID, QUORUM_UNAVAILABLE. */
@@ -256,6 +279,8 @@ export class Records implements AsyncDisposable {
     requireKey(key)
     const { coordinator, layouts, strict } = this.#components
     const { r: level, strict: isStrict = false, ownersOnly = false, amongVoters, signal } = options
+    if (needsSeveral(level)) this.formation.require()
+
     const plainly = () =>
       coordinator.read(key, { level, isStrict: ownersOnly, ...(amongVoters && { among: 'voters' }), signal })
     const strictly = () => strict.read(key, { level, isStrict: true, signal })
@@ -317,6 +342,8 @@ export class Records implements AsyncDisposable {
    */
   async setPolicy(prefix: string, isStrict: boolean, { signal }: Abortable = {}): Promise<PeerId[]> {
     requireKey(prefix)
+    this.formation.require()
+
     return await this.#components.strict.setPolicy(prefix, isStrict, signal)
   }
 
@@ -457,7 +484,7 @@ export class Records implements AsyncDisposable {
       hints: replica.hints.size,
       partitionsToHandOver: handOff.toHandOver().length,
       ringsUnsettled: rings.earlier.length,
-      hasMetNobody: layouts.hasMetNobody,
+      hasMetNobody: layouts.lacksCluster,
     }
   }
 
@@ -468,6 +495,8 @@ export class Records implements AsyncDisposable {
   async #write(key: string, value: Uint8Array | undefined, options: RemoveOptions): Promise<PutResult> {
     requireKey(key)
     const { w: level, strict: isStrict = false, context, ifVersion, mustExist = false, signal } = options
+    if (needsSeveral(level)) this.formation.require()
+
     const { coordinator, strict } = this.#components
     const request: WriteRequest = {
       key,
@@ -513,6 +542,10 @@ export class Records implements AsyncDisposable {
 
 function putResult(key: string, { set, acks, wanted, from, older }: Outcome): PutResult {
   return { key, version: contextOf(set), siblings: shownSiblings(set), acks, wanted, from, ...(older && { older }) }
+}
+
+function needsSeveral(level: Level | undefined): boolean {
+  return level !== undefined && level !== 'one' && level !== 1
 }
 
 function requireKey(key: string): void {

@@ -26,9 +26,10 @@ export const countRow = 'm/count'
 export const ringsRow = 'm/rings'
 export const lastMetRow = 'm/presence'
 export const completeRow = 'm/filled'
-/** `layoutRow` and `coverageRow` are in the table that is cleared when the peer joins another cluster. */
+/** These three are in the table that is cleared when the peer joins another cluster. */
 export const layoutRow = 'records/layout'
 export const coverageRow = 'records/coverage'
+export const membersMetRow = 'records/members-met'
 
 export function rowOf(kind: RowKind, partition: number, key: string): string {
   return `${kind}/${hex(partition)}/${key}`

@@ -47,7 +47,7 @@ export async function search(
     await Promise.allSettled(reachable.map(async (peer) => answers.set(peer, await ask(peer))))
   }
   const isExhaustive =
-    isConclusive(group, answers) || (!layouts.hasMetNobody && candidates.every((peer) => answers.has(peer)))
+    isConclusive(group, answers) || (!layouts.lacksCluster && candidates.every((peer) => answers.has(peer)))
   return { answers, isExhaustive }
 }
 

@@ -7,6 +7,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import type { PartitionCoverage } from './coverage.ts'
 import { ExistenceUnknown, RecordsError } from './errors.ts'
+import type { Formation } from './formation.ts'
 import { majorityOf } from './quorum.ts'
 import type { Rings } from './rings.ts'
 import { isAsleep, type MachineLabels } from './strict/voting.ts'
@@ -50,10 +51,22 @@ export function mayHide(
   return witnesses.length < majorityOf(expected.length)
 }
 
+interface Question {
+  unknown: string
+  /** Set for a read of one key. */
+  partition?: number
+  /** The key, or the prefix of a listing. */
+  prefix?: string
+}
+
+/** Matches the prefixes that select records by the random ID of a folder or of its groups. */
+const ofOneFolder = /^(group|folder-(?!ended)\w+)\/./
+
 interface SilenceDeps {
   membership: Membership
   rings: Rings
   coverage: PartitionCoverage
+  formation: Formation
   labels: MachineLabels
   log: Log
 }
@@ -71,8 +84,16 @@ export class SilenceJudge {
    * The error for a read of one partition, or of all, if it is inconclusive. `unknown` says what cannot be known. A
    * member that owns every record relies on its replica, so that a small cluster works offline.
    */
-  doubt(attendance: Attendance, { unknown, partition }: { unknown: string; partition?: number }): Error | undefined {
-    const { membership, coverage, labels, log } = this.#deps
+  doubt(attendance: Attendance, { unknown, partition, prefix = '' }: Question): Error | undefined {
+    const { membership, coverage, formation, labels, log } = this.#deps
+    const Doubt = partition === undefined ? RecordsError : ExistenceUnknown
+
+    // Members that this one has not heard of yet may have any record, except of a folder that has never left here.
+    const { shortfall } = formation
+    const isOwnFolder = (): boolean => ofOneFolder.test(prefix) && membership.members().length === 1
+    if (shortfall && !isOwnFolder())
+      return new Doubt('QUORUM_UNAVAILABLE', `${unknown}: ${shortfall}`, { retryable: true })
+
     const { silent, established } = attendance
     if (silent.length === 0) return undefined
     if (coverage.hasAll && !silent.includes(membership.self)) return undefined
@@ -80,7 +101,6 @@ export class SilenceJudge {
 
     const cause = `${labels.list(silent)} did not answer`
     log.debug(`a read of records is inconclusive: ${cause}`)
-    const Doubt = partition === undefined ? RecordsError : ExistenceUnknown
     return new Doubt('QUORUM_UNAVAILABLE', `${unknown}: ${cause}; ${quorumAdvice.awaitOrForget}`, {
       retryable: true,
     })

@@ -34,6 +34,8 @@ export interface RecordsOptions {
   copies: number
   /** True if this peer was invited. It then does not know any key's owners until it learns of the other members. */
   isInvited: boolean
+  /** How many members this peer must meet before it takes quorum operations, itself included. Default: no condition. */
+  expected?: number | undefined
   /** True if this instance uses no strict operations, so that no voters are elected. */
   isAvailableOnly?: boolean
 }
@@ -260,7 +262,7 @@ export interface RecordsStatus {
   partitionsToHandOver: number
   /** Rings whose hand-off has not ended yet. */
   ringsUnsettled: number
-  /** True if this peer was invited and does not know any other member yet. */
+  /** True if this peer was invited and does not know any other member yet, or fewer than it expects. */
   hasMetNobody: boolean
 }
 

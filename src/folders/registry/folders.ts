@@ -295,7 +295,8 @@ export class Folders implements AsyncDisposable {
     const { records } = this.#deps
     const wasWithdrawn = await this.names.drop(name)
     const known = wasWithdrawn ? undefined : await records.get(name, { signal })
-    const ids = known && !known.isEnded ? known.ids : await this.ended.stopSparing(name, { signal })
+    const isDefined = wasWithdrawn || known?.isEnded === false
+    const ids = isDefined ? (known?.ids ?? []) : await this.ended.stopSparing(name, { signal })
     if (ids.length === 0 && !this.get(name) && !wasWithdrawn) throw unknownFolder(name)
     if (known && !known.isEnded) {
       await this.ended.add(known, { signal, sparedMs })

@@ -1,6 +1,7 @@
 // The HTTP API of a running peer, used by the CLI and the page. It listens only on loopback, unless `published` is set
 // for a container, and its operations require a bearer token or a browser session. It refuses any Host or Origin other
 // than its own or a configured proxy's, so that other web sites cannot reach it through a browser.
+
 import type { RequestListener } from 'node:http'
 import Fastify, { type FastifyInstance } from 'fastify'
 import { listOperations } from '../../api/operation.ts'
@@ -8,6 +9,7 @@ import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
+import type { Ready } from '../../peer/node/ready.ts'
 import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
@@ -20,6 +22,7 @@ import { hasToken, listen, noSchemas } from './listen.ts'
 import { serveMetrics } from './metrics.ts'
 import { openApi } from './openapi.ts'
 import { isOpen, type PageDeps, servePage } from './page.ts'
+import { serveReady } from './ready.ts'
 import { sendError } from './replies.ts'
 import { routeRouting } from './routing.ts'
 
@@ -37,6 +40,8 @@ export interface ApiServerOptions {
   published?: boolean
   token: string
   version: string
+  /** Answers `/ready`. If absent, that route is not served. */
+  ready?: () => Ready
   /** The data source of `/routing/v1`. Without it, those routes are not served. */
   index?: RoutingIndex
   /** The login links and sessions of the web page. If absent, the page is not served. */
@@ -75,6 +80,7 @@ export async function openApiServer(peer: Peer, options: ApiServerOptions): Prom
   serveOperations(app, () => peer, [...listOperations(operations), ...legacyRoutes])
   serveEvents(app, () => peer)
   serveFiles(app, () => peer)
+  if (options.ready) serveReady(app, options.ready)
   if (options.page) servePage(app, options.page)
   if (options.index) routeRouting(app, { index: options.index, clock: systemClock }, { hubs: true })
   const { host } = options
@@ -118,6 +124,7 @@ function guard(app: FastifyInstance, { token, page, rpc, hosts, links }: GuardOp
     }
     if (refusal) throw new NodeError('TOKEN_INVALID', refusal)
     if (request.url === '/health' || (request.url === '/metrics' && kind === 'local')) return
+    if (request.routeOptions.url === '/ready') return
     if (page && (isOpen(request.url) || page.sessions.admits(request))) return
     if (isFileRequest(request) && page?.sessions.admitsReader(request)) return
     if (!hasToken(request, token))

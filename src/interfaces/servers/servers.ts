@@ -83,6 +83,7 @@ async function openApi(
     index: peer.routing,
     page: { links: peer.page, sessions },
     rpc: peer.rpc,
+    ready: () => peer.ready(),
     hosts: () => peer.settings,
   }
   const server = scope.use(await openApiServer(peer, { ...hostPort(address), published, token, version, ...served }))

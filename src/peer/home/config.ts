@@ -69,6 +69,8 @@ export interface Config
   /** DNS names with their content paths, each as `NAME=PATH`. */
   readonly dnslinks: readonly string[]
   readonly bootstrap: readonly string[]
+  /** 0 if it is not set. */
+  readonly 'cluster.expect': number
   readonly network: 'private' | 'open'
   readonly hub: boolean
   readonly routing: string
@@ -218,8 +220,14 @@ export const configKeys: KeyDocs = {
   },
   bootstrap: {
     fallback: [],
-    explain: `multiaddrs (with /p2p/PEERID) of peers through which to discover others; \`${commands.join()}\` adds to it, and remembered hubs are listed too; in the open network, \`public\` selects the well-known IPFS peers`,
+    explain: `multiaddrs of peers through which to discover others, such as /dns4/HOST/tcp/4101, optionally with /p2p/PEERID; \`${commands.join()}\` adds to it, and remembered hubs are listed too; in the open network, \`public\` selects the well-known IPFS peers`,
     parse: textList,
+  },
+  'cluster.expect': {
+    fallback: 0,
+    explain:
+      'members that this machine must once have met, itself included, before it is ready and takes quorum or strict operations; use more than half of the planned members; 0: an invited machine waits for one other',
+    parse: (value) => (value === 0 || value === '0' ? 0 : countTo(limits.membersMax)(value)),
   },
   network: {
     fallback: 'private',

@@ -32,6 +32,8 @@ export interface ClusterOptions extends MembersOptions {
   copies: number
   /** True if this peer joined an existing cluster. */
   isInvited: boolean
+  /** How many members this peer must meet before it takes quorum operations, itself included. */
+  expected?: number
 }
 
 export interface ClusterComponents extends AsyncDisposable {
@@ -49,7 +51,7 @@ export interface ClusterComponents extends AsyncDisposable {
 /** Opens the members and the records, and starts their background work. */
 export async function openCluster(ports: ClusterPorts, options: ClusterOptions): Promise<ClusterComponents> {
   await using scope = new Scope()
-  const { copies, isInvited } = options
+  const { copies, isInvited, expected } = options
   const opened = scope.use(await openMembership(ports, options))
   const { members, ledger, circles } = opened
   const rules = ports.rules?.(realRules) ?? realRules
@@ -64,7 +66,7 @@ export async function openCluster(ports: ClusterPorts, options: ClusterOptions):
     clusterTable: ports.tables.members,
     openCalls,
   }
-  const records = scope.use(await openRecords(deps, { copies, isInvited }))
+  const records = scope.use(await openRecords(deps, { copies, isInvited, expected }))
   const loops = [...opened.loops, ...runWorkers(scope, ports, records.workers)]
   const closing = scope.move()
   return { members, ledger, circles, records, loops, openCalls, [Symbol.asyncDispose]: () => closing.close() }

@@ -1,13 +1,16 @@
 // Connects a peer that has just joined to any machine in its invite, and reports why if none answers. Hole punching
 // through two NATs can take longer than one dial, so rendezvous addresses are redialed while it may still succeed.
+
 import * as commands from '../../advice/commands.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { isRendezvous } from '../../core/rendezvous.ts'
+import { times } from '../../core/times.ts'
 import type { Host } from '../../network/p2p/host.ts'
 import { rendezvousLimits } from '../../network/p2p/rendezvous/limits.ts'
 import { NodeError } from '../home/errors.ts'
+import type { Online } from './online.ts'
 
 /** Throws JOIN_UNREACHED. */
 export async function connectToAny(
@@ -36,6 +39,25 @@ export async function connectToAny(
       throw new NodeError('JOIN_UNREACHED', unreached + why, { retryable: true })
     }
     await sleep(clock, rendezvousLimits.visitRetryMs, signal)
+  }
+}
+
+/**
+ * Gives a machine that was invited while it was stopped a moment to meet a member, so that its user's first read is
+ * conclusive. Returns early if no address answers.
+ */
+export async function awaitFirstMember(
+  { host, components, clock }: Pick<Online, 'host' | 'components'> & { clock: Clock },
+  bootstrap: readonly string[],
+  { signal }: Abortable,
+): Promise<void> {
+  const untilMs = clock.monotonicMs() + times.welcomeMs
+
+  while (components.records.formation.isWaiting && clock.monotonicMs() < untilMs) {
+    const { unreached } = host.status()
+    if (signal?.aborted || bootstrap.every((address) => unreached.includes(address))) return
+
+    await sleep(clock, times.proofPollMs)
   }
 }
 

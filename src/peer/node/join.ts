@@ -30,6 +30,7 @@ import { type OwnLedger, requireNoPrivateFolders, requireNoReadableContent } fro
 import { issuerOf, type RedeemDeps, type Redeemed, redeem, refused } from './access/redeem.ts'
 import { arrivalDue } from './arriving.ts'
 import { departed, notDeparted } from './departure.ts'
+import { expectedByInvite, expectedRow } from './expected-members.ts'
 import { withFormerRights } from './former-rights.ts'
 import { isRenewal } from './membership.ts'
 import type { Online } from './online.ts'
@@ -211,10 +212,8 @@ async function changeTo(
   const bootstrap = [...new Set([...known, ...addresses, ...further])]
   const files: Change['files'] = {}
   if (!(await holds(home, secrets.current.bytes))) files['cluster.key'] = secretText(encodeSecrets(secrets))
-  const members = ledgerRows(statements).map(([row, bytes]): [string, string] => [
-    row,
-    Buffer.from(bytes).toString('base64'),
-  ])
+  const rows = [...ledgerRows(statements), expectedRow(expectedByInvite)]
+  const members = rows.map(([row, bytes]): [string, string] => [row, Buffer.from(bytes).toString('base64')])
   return {
     bootstrap,
     isSame,
@@ -225,7 +224,7 @@ async function changeTo(
 
 /** Returns the change that deletes the cluster's secret and tables. The next start creates a cluster of one. */
 export async function planLeave(home: Home): Promise<Change> {
-  const { bootstrap: _, ...settings } = await readSettings(home)
+  const { bootstrap: _, 'cluster.expect': _expected, ...settings } = await readSettings(home)
   const cleared = Object.fromEntries([...Object.values(clusterTables), rejoinTable].map((name) => [name, []]))
 
   return {

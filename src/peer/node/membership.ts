@@ -230,6 +230,9 @@ export async function rotateSecret(
   { clock, signal }: Abortable & { clock: Clock },
 ): Promise<Rotated> {
   if (!rotations) throw new NodeError('CONFIG_INVALID', 'an open network has no secret that could be replaced')
+  // The members that this one has yet to meet would not get the new secret. With roles, the ledger names them.
+  if (!components.ledger.hasRoles) components.records.formation.require()
+
   const excluded = exclude.map((given) => excludable(components, machines.names, given))
   if (excluded.length === 0)
     requireNewer(components.members.olderPeers(), host.secrets()?.previous ?? [], clock.nowMs())
@@ -311,7 +314,9 @@ export function isRenewal({ members }: Components, addresses: readonly string[])
   )
 }
 
-/** True for a machine that was invited, and has not reached any other yet. */
+/** True for a machine that was invited, and has not reached any other yet, or fewer than it expects. */
 export function hasMetNobody({ members, records }: Pick<Components, 'members' | 'records'>): boolean {
+  if (records.formation.isWaiting) return true
+
   return members.members().length < 2 && records.status().hasMetNobody
 }

@@ -42,6 +42,7 @@ import { clusterTables } from '../home/tables.ts'
 import { prepareArrival } from './arriving.ts'
 import type { assemble, Components, Ports } from './assemble.ts'
 import { type BucketAnswers, type BucketProtocols, openBucketProtocols } from './bucket-protocols.ts'
+import { expectedMembers } from './expected-members.ts'
 import { type BeforeFolderRename, openFolders } from './folders.ts'
 import { formerRightsTable } from './former-rights.ts'
 import { answerKeyHandover, type InheritKey, keyHandoverProtocol } from './key-handover.ts'
@@ -196,7 +197,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
       },
       {
         ...config,
-        isInvited: config.bootstrap.length > 0,
+        ...arrivalOf(deps, config),
         private: config.network === 'private',
         ...replicaSettingsOf(config),
         ...ratesOf(config),
@@ -244,6 +245,14 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
     finishDeletionsSoon: () => collecting.finishDeletionsSoon(),
     [Symbol.asyncDispose]: () => closing.close(),
   }
+}
+
+/** Whether this peer has a cluster to find, and how many members of it. */
+function arrivalOf({ host, store }: OnlinePorts, config: Config): { isInvited: boolean; expected: number } {
+  const hasRecords = host.secrets()?.current.kind === 'member'
+  const expected = hasRecords ? expectedMembers(store, config) : 0
+
+  return { expected, isInvited: expected === 0 ? config.bootstrap.length > 0 : expected > 1 }
 }
 
 function runStoreWorkers(

@@ -21,7 +21,7 @@ import type { Components } from './assemble.ts'
 interface ClusterDeps {
   home: Home
   host: Pick<Host, 'door' | 'network' | 'signer' | 'secrets' | 'changeSecrets'>
-  components: Pick<Components, 'members' | 'ledger' | 'keys' | 'pins'>
+  components: Pick<Components, 'members' | 'ledger' | 'keys' | 'pins' | 'records'>
   /** The table of members. */
   table: Table
   clock: Clock
@@ -42,7 +42,7 @@ export async function openClusterSecrets(
   scope: Scope,
 ): Promise<{ rotations: Rotations | undefined; access: Access | undefined; workers: Worker[] }> {
   const { home, host, components } = deps
-  const { members, ledger, pins } = components
+  const { members, ledger, pins, records } = components
   const held = host.secrets()
   if (!held) return { rotations: undefined, access: undefined, workers: [] }
   const adopt = async (secrets: Secrets, options?: Parameters<Host['changeSecrets']>[1]) => {
@@ -68,7 +68,11 @@ export async function openClusterSecrets(
   if (held.current.kind === 'hub') scope.defer(await serveHubRenewal(hub))
   const rotations = scope.use(await openRotations({ ...common, signer: host.signer }))
   if (held.current.kind === 'hub') return { rotations, access: undefined, workers: [rotations, renewal] }
-  const requireUpgraded = (options: Abortable) => pins.pool.upgrades.requireRoles('using roles', options)
+  const requireUpgraded = async (options: Abortable): Promise<void> => {
+    // The members that this one has yet to meet may have roles already, and would be left out of new ones.
+    records.formation.require()
+    await pins.pool.upgrades.requireRoles('using roles', options)
+  }
   const roles = scope.use(new RoleChanges({ ...common, rotations, requireUpgraded }))
   const tickets = scope.use(await TicketIssuer.open({ ...common, roles, keys: components.keys }))
   return { rotations, access: { roles, tickets }, workers: [rotations, renewal, roles] }

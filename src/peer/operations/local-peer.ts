@@ -61,6 +61,7 @@ import { forgetMember, memberInfos, requireMember } from '../node/membership.ts'
 import { registerKeys } from '../node/objects.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { OnlineLifecycle } from '../node/online-lifecycle.ts'
+import { type Ready, readyState } from '../node/ready.ts'
 import { unpinnedData } from '../node/unpinned.ts'
 import { Thumbnails, type ThumbnailsDeps } from '../thumbnails/thumbnails.ts'
 import { add } from './adding.ts'
@@ -212,6 +213,11 @@ export class LocalPeer implements Peer {
   /** The settings in force. */
   get settings(): Config {
     return this.#lifecycle.config
+  }
+
+  /** Whether a load balancer should send requests here. */
+  ready(): Ready {
+    return readyState({ store: this.#deps.store, online: this.#online, copies: this.#config.copies })
   }
 
   async goOnline(): Promise<void> {

@@ -28,6 +28,8 @@ import { makeReserve, withReserve } from '../home/reserve.ts'
 import { runningPeerOf } from '../http-client/running-peer.ts'
 import { plainLinks } from '../links/plain-links.ts'
 import { realEnvironment } from '../node/environment.ts'
+import { awaitFirstMember } from '../node/first-contact.ts'
+import { adoptSecret, readSecretFile } from '../node/secret-file.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { LocalPeer } from './local-peer.ts'
 import type { OpenHome } from './setup/second-home.ts'
@@ -42,6 +44,8 @@ export interface OpenOptions extends Abortable {
   flags?: Partial<Config>
   /** Those of `flags` that come from environment variables. */
   fromEnvironment?: Partial<Config>
+  /** A file with the secret for a home directory that has no cluster yet. */
+  secretFile?: string | undefined
   /** An adjustable log follows `log.level`, and keeps its own level while that is not set. */
   log?: Log & Partial<AdjustableLog>
   /** Alerts may appear on the desktop. Default: no. */
@@ -58,10 +62,13 @@ export async function openPeer({
   doing,
   flags = {},
   fromEnvironment = {},
+  secretFile,
   log: output = silentLog,
   hasDesktop = false,
   signal,
 }: OpenOptions): Promise<LocalPeer> {
+  const secrets = secretFile === undefined ? undefined : await readSecretFile(home, secretFile, flags)
+
   await using scope = new Scope()
   const log = countingLog(output, systemClock)
   await home.make()
@@ -84,6 +91,8 @@ export async function openPeer({
     if (warning) log.warn(`config.json: ${warning}`)
   }
   const config = mergeConfig(flags, withDiskDefaults(settings, store.disks))
+  if (secrets) await adoptSecret({ home, store }, secrets, config)
+
   const pieces = new WrittenPieces({ ...deps, table: store.table('pieces'), references: store.references })
   // Only log a failure. The peer must open even on a full disk, so that 'potluck gc' can run.
   await pieces.migrate().catch((error) => log.warn(`cannot upgrade the list of fetched files: ${sentenceOf(error)}`))
@@ -107,6 +116,9 @@ export async function openPeer({
   if (!online) return peer
   scope.use(peer)
   await peer.goOnline()
+  if (config['cluster.expect'] === 0)
+    await awaitFirstMember({ ...peer.rpc.deps.needOnline(), clock: systemClock }, config.bootstrap, { signal })
+
   const isUndecided = doing === 'start' && config.presence === '' && config.network === 'private'
   const suggestion = isUndecided && suggestPresence(await presenceFacts(store))
   if (suggestion) log.info(adviceOn(suggestion))

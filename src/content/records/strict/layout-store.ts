@@ -1,5 +1,6 @@
 // This member's durable view of the layout, and its vote on the next one (a Paxos acceptor). A layout takes effect here
 // only once it is on disk, so a voter that refuses requests under an earlier layout still refuses them after a crash.
+
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Random } from '../../../base/random.ts'
@@ -10,6 +11,7 @@ import { count, flag, message, nullable, row, type TypeOf } from '../../../core/
 import { counted } from '../../../core/units.ts'
 import { storeId } from '../encoding.ts'
 import { invalid, RecordsError } from '../errors.ts'
+import type { Formation } from '../formation.ts'
 import { type Answer, acceptedLayout, type Request } from '../messages.ts'
 import { layoutRow } from '../rows.ts'
 import {
@@ -45,6 +47,7 @@ const states = message(state, { refuse: invalid })
 interface LayoutStoreDeps {
   membership: Membership
   clusterTable: Table
+  formation: Formation
   random: Random
   log: Log
 }
@@ -124,8 +127,12 @@ export class LayoutStore {
     return this.#state.accepted !== null
   }
 
-  get hasMetNobody(): boolean {
-    return !this.#state.isFounder && this.#deps.membership.claims().length < 2
+  /** True while this member has yet to meet its cluster, so that its member list must not be taken for complete. */
+  get lacksCluster(): boolean {
+    const { formation, membership } = this.#deps
+    if (formation.expected > 0) return formation.isWaiting
+
+    return !this.#state.isFounder && membership.claims().length < 2
   }
 
   /** True if so many members were forgotten that the rest may be a minority, which must not found a layout. */
@@ -180,6 +187,7 @@ export class LayoutStore {
     return this.#turns.run(async () => {
       const { layout, promised, accepted, id } = this.#state
       if (stamp !== this.#stamp) throw layoutChanged()
+      if (!layout) this.#deps.formation.require()
       if (layout && !isVoter(layout.voters, this.#deps.membership.self, id)) throw notVoter()
       if (compareBallots(ballot, promised) < 0) return { type: 'rejected', round: promised[1] }
       for (const { peer } of next?.voters ?? []) this.#older.delete(peer)

@@ -14,6 +14,7 @@ import { counted } from '../../../core/units.ts'
 import { compareAndSet } from '../compare-and-set.ts'
 import type { Asked, Outcome } from '../coordinator.ts'
 import { RecordsError } from '../errors.ts'
+import type { Formation } from '../formation.ts'
 import { strictLimits } from '../limits.ts'
 import { type ListingDeps, listRecords } from '../listing.ts'
 import { foundOf } from '../results.ts'
@@ -26,7 +27,8 @@ import { type Chosen, Proposer, type ProposerDeps } from './proposer.ts'
 import { type Reconfigurer, unavailable } from './reconfigure.ts'
 import { absenceAdvice, electorateOf } from './voting.ts'
 
-type StrictDeps = ProposerDeps & ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker }
+type StrictDeps = ProposerDeps &
+  ListingDeps & { reconfigurer: Reconfigurer; layoutWorker: LayoutWorker; formation: Formation }
 
 export function isUnavailable(error: unknown): boolean {
   return codeOf(error) === 'QUORUM_UNAVAILABLE' || codeOf(error) === 'RING_CHANGED'
@@ -58,7 +60,7 @@ export class StrictOperations {
         return { ...(await coordinator.read(key, asked)), set: value, doubt: undefined }
       return outcomeOf(chosen, value)
     } catch (error) {
-      if (!isUnavailable(error) || layouts.hasMetNobody) throw error
+      if (!isUnavailable(error) || layouts.lacksCluster) throw error
       if (layouts.policyOf(key))
         throw unavailable(`${sentenceOf(error)}. The name has a strict policy; -r one reads a possibly stale value`)
       return {
@@ -165,7 +167,8 @@ export class StrictOperations {
    * written.
    */
   async #olderMembers(key: string, asked: Asked): Promise<PeerId[]> {
-    const { layoutWorker, layouts, coordinator } = this.#deps
+    const { layoutWorker, layouts, coordinator, formation } = this.#deps
+    formation.require()
     coordinator.requireLevel(key, asked)
     await layoutWorker.catchUp(asked.signal)
     return layouts.policyOf(key) ? [] : layouts.older()

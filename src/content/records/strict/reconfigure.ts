@@ -156,7 +156,7 @@ export class Reconfigurer {
   #obstacleOf({ layout, target, older, silent, answered, exists }: Survey): Obstacle | undefined {
     const { layouts } = this.#deps
     if (!layout && older.length > 0) return undefined
-    if (copiesOf(target) === 0 || layouts.hasMetNobody) return 'unreachable'
+    if (copiesOf(target) === 0 || layouts.lacksCluster) return 'unreachable'
     if (!layout) return layouts.isOutnumbered ? 'lost' : silent.length > 0 ? 'unreachable' : undefined
     if (!canReach(layout, target, exists)) return 'lost'
     return canReach(layout, target, answered) ? undefined : 'unreachable'

@@ -1,5 +1,6 @@
 // The listener of the setting `api.remote`, for applications on other machines and for load balancers. Probes are open
 // to anybody. Metrics and the operations of allowlist.ts need an access key that was created with `--api`.
+
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import * as commands from '../../../advice/commands.ts'
 import { systemClock } from '../../../base/clock.ts'
@@ -15,6 +16,7 @@ import { noSchemas } from '../listen.ts'
 import { Logins } from '../logins.ts'
 import { serveMetrics } from '../metrics.ts'
 import { openApi } from '../openapi.ts'
+import { serveReady } from '../ready.ts'
 import { sendError } from '../replies.ts'
 import { argumentsForKey, narrowed, notOffered, remoteRoutes } from './allowlist.ts'
 
@@ -35,6 +37,7 @@ export async function openRemoteApi(
   const callers = guard(app, peer)
 
   app.get('/health', async () => ({ ok: true }))
+  serveReady(app, () => peer.ready())
   serveMetrics(app, peer)
 
   const description = 'The remote API of a cluster. The bearer token is the secret of an access key.'

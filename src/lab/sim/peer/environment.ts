@@ -1,5 +1,6 @@
 // A real LocalPeer on a simulated machine. The network host, the home directory, the store's disk and the user's files
 // are simulated. The host keeps and replaces cluster secrets, but the simulated network does not check them.
+
 import { Scope } from '../../../base/scope.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../../content/files/write/written-pieces.ts'
@@ -11,6 +12,7 @@ import { decodeSecrets, type Secrets, secretsOf } from '../../../network/p2p/sec
 import { ledgerRows } from '../../../network/rights/ledger.ts'
 import { type Config, mergeConfig } from '../../../peer/home/config.ts'
 import { Home } from '../../../peer/home/home.ts'
+import { expectedByInvite } from '../../../peer/node/expected-members.ts'
 import type { Alert, AlertPorts } from '../../../peer/node/observer.ts'
 import {
   assembleOnline,
@@ -101,7 +103,8 @@ export async function startLocalPeer(ports: MachinePorts, options: LocalPeerOpti
   const pieces = new WrittenPieces({ clock, random, log, table: store.table('pieces'), references: store.references })
   const thumbnailCache = { get: nothing, put: nothing, keepOnly: nothing, settled: nothing }
   const deps = { home, store, pieces, environment, thumbnailCache, linksOf, clock, random, log }
-  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, {})
+  const invited = bootstrap.length > 0 ? { 'cluster.expect': expectedByInvite } : {}
+  const config = mergeConfig({ ...options.settings, name, zone, capacity, bootstrap }, invited)
   const opened = scope.move()
   const peer = new LocalPeer({ ...deps, readable: store.readable, hubPort: { port: undefined } }, config, opened)
   await scope.use(peer).goOnline()

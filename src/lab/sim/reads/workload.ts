@@ -60,11 +60,9 @@ export class ReadsWorkload implements Workload {
 
   step(awake: readonly Peer[]): void {
     const { random, judged } = this.#stage
-    // A machine that has met nobody yet is a cluster of one, and its status says so.
-    const members = awake.filter((one) => !programOf(one).components.records.status().hasMetNobody)
-    if (members.length === 0) return
+    if (awake.length === 0) return
 
-    const peer = pick(random, members)
+    const peer = pick(random, awake)
     if (random.unit() < writeShare) void this.#write(peer)
     else for (const question of this.#questions()) void this.#read(peer, question, judged)
   }

@@ -20,7 +20,7 @@ export interface RoleChangesDeps {
   members: Pick<Members, 'self' | 'formerPeers'>
   rotations: Pick<Rotations, 'rotate'>
   secrets: () => Secrets | undefined
-  /** Throws UPGRADE_NEEDED. */
+  /** Throws UPGRADE_NEEDED, or QUORUM_UNAVAILABLE if the members are not known yet. */
   requireUpgraded: (options: Abortable) => Promise<void>
   /** The table of members. */
   table: Table

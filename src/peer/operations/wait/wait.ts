@@ -123,6 +123,7 @@ class WaitRun {
     const trouble = missingAdmission(components) ?? members.trouble
     if (trouble) return waitReasonsOf([{ cause: 'excluded', trouble }])
     if (peers.length > 0) return [{ kind: 'unreached', peers }]
+    if (components.records.formation.isWaiting) return [{ kind: 'joining' }]
     if (this.#deps.config().bootstrap.length === 0 || members.claims().length > 1) return []
     // A `bootstrap` setting does not prove that other members exist: a cluster's first machine may list only a hub.
     const isAlone =
