@@ -25,6 +25,8 @@ async function statusOf(url, options) {
   return response.status
 }
 
+const readinessOf = async (peer) => await statusOf(`${(await peer.status()).remoteApi}/ready`)
+
 /** The statuses of S3, WebDAV and the remote API. */
 async function answersTo(peer, { id, secret }) {
   const { s3, webdav, remoteApi } = await peer.status()
@@ -45,15 +47,18 @@ test("a member that has left answers its former cluster's keys with 503 until it
   const key = await staying.keys.create('app', { api: true })
   await staying.names.set('lock', 'held', { w: 'all' })
   assert.deepEqual(await answersTo(leaving, key), [200, 200, 200])
+  assert.equal(await readinessOf(leaving), 200)
 
   const changes = (await clientOf(leaving, key)).names.watch('', { initial: true })
   await changes.next()
   await Promise.all([assert.rejects(Array.fromAsync(changes), { code: 'TRUNCATED' }), leaving.leave()])
   assert.deepEqual(await answersTo(leaving, key), [503, 503, 503])
+  assert.equal(await readinessOf(leaving), 503)
 
   await leaving.close()
   await using restarted = await open('leaving', listeners)
   assert.deepEqual(await answersTo(restarted, key), [503, 503, 503])
+  assert.equal(await readinessOf(restarted), 503)
 
   const own = await restarted.keys.create('own', { api: true })
   assert.deepEqual(await answersTo(restarted, own), [200, 200, 200])
@@ -63,7 +68,14 @@ test("a member that has left answers its former cluster's keys with 503 until it
   await restarted.join((await staying.invite()).line)
   await restarted.wait()
   assert.deepEqual(await answersTo(restarted, key), [200, 200, 200])
+  assert.equal(await readinessOf(restarted), 200)
   assert.deepEqual(await answersTo(restarted, { id: 'PK'.padEnd(20, 'A'), secret: 'wrong' }), [403, 401, 401])
+})
+
+test('a member that has not met its cluster yet does not call a key wrong', async () => {
+  await using peer = await open('waiting', { ...listeners, 'cluster.expect': 3 })
+
+  assert.deepEqual(await answersTo(peer, { id: 'PK'.padEnd(20, 'A'), secret: 'unknown' }), [503, 503, 503])
 })
 
 test('the remote API needs TLS beyond loopback, and the client speaks it', async (t) => {
