@@ -84,6 +84,8 @@ export interface WorkerStatus {
 }
 
 const afterFailure = { firstMs: 1_000, mostMs: 60_000 }
+/** How often a resting worker checks whether the reason has ended. */
+const restCheckMs = 4_000
 
 /** Runs a worker until stopped. `wake` ends a wait early. */
 export class WorkerLoop {
@@ -153,10 +155,14 @@ export class WorkerLoop {
       const endedMs = this.#clock.monotonicMs()
       if (result.next === 'later') await this.#wait(result)
 
-      const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
-      const leftMs = restMs - (this.#clock.monotonicMs() - endedMs)
-      if (leftMs > 0) await sleep(this.#clock, leftMs, stop).catch(waitCancelled)
+      while (!stop.aborted && this.#restLeftMs(endedMs) > 0)
+        await sleep(this.#clock, Math.min(this.#restLeftMs(endedMs), restCheckMs), stop).catch(waitCancelled)
     }
+  }
+
+  #restLeftMs(stepEndedMs: number): number {
+    const restMs = Math.max(this.#worker.restMs?.() ?? 0, this.#activity?.restMs() ?? 0)
+    return Math.min(restMs, stepEndedMs + restMs - this.#clock.monotonicMs())
   }
 
   async #wait({ delayMs, idleMs }: Later): Promise<void> {

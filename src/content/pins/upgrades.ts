@@ -164,7 +164,11 @@ export class Upgrades extends WakeableWorker {
   async step(signal: AbortSignal): Promise<StepResult> {
     const { records, membership, table } = this.#deps
     const due = new Map([...this.#pendingMembers(), ...this.#unanswered()].map((member) => [member.peer, member]))
-    await Promise.all(due.values().map((member) => this.#ask(member, signal)))
+    // While the members of a large cluster change, an online one that does not answer is probably still connecting.
+    // Reading its record would ask the owners in every earlier ring.
+    const awaitsOnline = this.#attempts === 0 && this.restMs() > 0
+    await Promise.all(due.values().map((member) => this.#ask(member, signal, { awaitsOnline })))
+
     const key = prefix + membership.self
     const isDue = levelOf(table.get(key)) < poolLevel && membership.member(membership.self) !== undefined
     // Postpone writing the record while no member could store it. On a storage machine, the ring of unencrypted records
@@ -199,7 +203,11 @@ export class Upgrades extends WakeableWorker {
   }
 
   /** Asks a member for its level, or reads its record. Returns false if neither gave a result. */
-  async #ask({ peer, incarnation }: Member, signal: AbortSignal | undefined): Promise<boolean> {
+  async #ask(
+    { peer, incarnation }: Member,
+    signal: AbortSignal | undefined,
+    { awaitsOnline = false } = {},
+  ): Promise<boolean> {
     const { peers, presence, records, table, clock } = this.#deps
     const within = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
       withDeadline(clock, groupTimes.probeMs, `asking which version of potluck ${peer} runs`, work, { signal }).catch(
@@ -208,6 +216,8 @@ export class Upgrades extends WakeableWorker {
     const answer = presence.seesPeer(peer)
       ? await within((signal) => peers.ask(peer, { kind: 'used' }, 'noted', { signal }))
       : undefined
+    if (!answer && awaitsOnline && presence.seesPeer(peer)) return false
+
     const record = answer ? undefined : acceptPartial(await within((signal) => records.get(prefix + peer, { signal })))
     const level = Math.max(answer?.level ?? 0, ...(record?.siblings ?? []).map(({ value }) => levelOf(value)))
     signal?.throwIfAborted()

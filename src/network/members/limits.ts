@@ -49,6 +49,13 @@ export const memberLimits = {
   lagsPerProbe: 4,
   /** The same for a suspicion. Its refutation takes two broadcasts, a durable write, and perhaps a new connection. */
   lagsPerSuspicion: 16,
+  /** An overloaded peer's workers pause for this many times the lag. One lag passes between their steps anyway. */
+  lagsPerRest: 2,
+  /**
+   * With more live neighbours than this unconnected, an overloaded peer does little else than connect. Node.js accepts
+   * one socket in each turn of its event loop, so long turns let handshakes time out before they begin.
+   */
+  unconnectedMax: 3,
   /** Updates piggybacked on one probe, so that the framed message fits in one packet. */
   rumourBytesMax: 1_200,
   /**
@@ -86,6 +93,8 @@ export const memberTimes = {
   lagMostMs: 5_000,
   /** With a greater lag, background work pauses between its steps. One busy worker alone causes less. */
   overloadedFromMs: 400,
+  /** The longest such pause. Less than `times.sleptMs`, or workers would take it for a sleep. */
+  restMostMs: 20_000,
   /** Time to refute a fully confirmed suspicion. Including the probes before it, detection takes less than 5 s. */
   suspicionMinMs: 2_400,
   /** Time to refute a suspicion that no other member confirms. */

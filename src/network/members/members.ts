@@ -196,6 +196,19 @@ export class Members implements Membership, AsyncDisposable {
     return lagMs > memberTimes.overloadedFromMs ? lagMs : 0
   }
 
+  /** True while this peer is overloaded and has yet to connect to several members. Other work should then wait. */
+  get isBehindOnConnections(): boolean {
+    if (this.overloadMs === 0) return false
+
+    const isAwaited = (peer: PeerId): boolean => !this.proven(peer) && this.#probing.livenessOf(peer) !== 'dead'
+    return [...this.#probing.neighbours].filter(isAwaited).length > memberLimits.unconnectedMax
+  }
+
+  /** How long background work should pause between its steps. */
+  get restMs(): number {
+    return this.isBehindOnConnections ? memberTimes.restMostMs : memberLimits.lagsPerRest * this.overloadMs
+  }
+
   isForgotten(peer: PeerId): boolean {
     return this.#memberList.isForgotten(peer)
   }

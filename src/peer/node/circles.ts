@@ -14,8 +14,10 @@ import type { Ledger } from '../../network/rights/ledger.ts'
 import { wasOnlyStorage } from '../../network/rights/state.ts'
 import type { LedgerSync } from '../../network/rights/sync.ts'
 
+type Load = Pick<Members, 'overloadMs' | 'isBehindOnConnections'>
+
 interface CirclesDeps {
-  members: Membership & Pick<Members, 'noteUnanswered' | 'claims' | 'overloadMs'>
+  members: Membership & Pick<Members, 'noteUnanswered' | 'claims'> & Load
   ledger: Ledger
   sync: Pick<LedgerSync, 'isOutdated'>
   log: Log
@@ -53,7 +55,7 @@ export class Circle {
   /** False for a peer with which this machine must not speak the circle's protocols. */
   readonly includes: (peer: PeerId) => boolean
   readonly noteUnanswered = (peer: PeerId): void => this.#deps.members.noteUnanswered(peer)
-  readonly overloadMs = (): number => this.#deps.members.overloadMs
+  readonly load: Load
   readonly #deps: CirclesDeps
   readonly #adjust: (member: Member) => Member
   readonly #listeners: Listeners<{ view: boolean }>
@@ -72,6 +74,7 @@ export class Circle {
   ) {
     const { members, ledger, log } = deps
     this.#deps = deps
+    this.load = members
     this.includes = includes
     this.#adjust = adjust
     this.#listeners = new Listeners(log, 'members')

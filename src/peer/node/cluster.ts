@@ -1,6 +1,7 @@
 // Wires the components of a cluster: the members, the ledger and the replicated records. It takes ports and opens no
 // file or socket, so that production and simulation are wired alike.
 
+import { sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import { runWorkers, type WorkerLoop } from '../../base/worker.ts'
@@ -19,7 +20,7 @@ import { permitsReadable } from '../../network/rights/permits.ts'
 import { LedgerSync, ledgerProtocol } from '../../network/rights/sync.ts'
 import { watchZones } from '../home/zone-warnings.ts'
 import { type Circle, openCircles } from './circles.ts'
-import { nodeLimits } from './limits.ts'
+import { nodeLimits, nodeTimes } from './limits.ts'
 
 export interface ClusterPorts extends Omit<MembersDeps, 'table' | 'openCalls' | 'admissions'> {
   tables: { members: Table; records: Table }
@@ -119,7 +120,7 @@ export async function openMembership(
 
   // Under overload, replication and upkeep leave the processor to the workers that keep the cluster together.
   const { cluster, store } = ports.activities ?? {}
-  for (const part of [cluster, store]) if (part) part.restMs = () => members.overloadMs
+  for (const part of [cluster, store]) if (part) part.restMs = () => members.restMs
 
   const loops = runWorkers(scope, deps, [...members.workers, ...(calls ? [sync] : [])])
   const closing = scope.move()
@@ -139,13 +140,18 @@ function linksOf(members: Members, sync: LedgerSync): LedgerLinks {
 /** Opens the calls of a protocol that only the members of a circle speak. */
 export function callsAmong(
   ports: Pick<ClusterPorts, 'network' | 'admission' | 'clock' | 'log'>,
-  { membership, includes, noteUnanswered, overloadMs }: Circle,
+  { membership, includes, noteUnanswered, load }: Circle,
 ): ReturnType<typeof callsOf> {
   const network = membersOnly(restricted(ports.network, includes), { ...ports, membership })
-  // Without the addresses of its claim, the first call to a new member would search the DHT for it.
-  const openStream: Network['open'] = (peer, protocols, options) => {
+  const openStream: Network['open'] = async (peer, protocols, options) => {
+    // Without the addresses of its claim, the first call to a new member would search the DHT for it.
     const target = typeof peer === 'string' ? { peer, addresses: membership.member(peer)?.addresses ?? [] } : peer
-    return network.open(target, protocols, options)
+
+    // Leave the dialing to the membership, which backs off.
+    while (load.isBehindOnConnections && !membership.proven(target.peer))
+      await sleep(ports.clock, nodeTimes.connectedPollMs, options?.signal)
+
+    return await network.open(target, protocols, options)
   }
   const open = callsOf({ ...ports, network: { ...network, open: openStream } })
   return async ({ protocol, answer }) => {
@@ -161,7 +167,7 @@ export function callsAmong(
     return {
       call: async (peer, request, options) => {
         requireIncluded(peer)
-        const timeoutMs = (options?.timeoutMs ?? times.callMs) + nodeLimits.lagsPerCall * overloadMs()
+        const timeoutMs = (options?.timeoutMs ?? times.callMs) + nodeLimits.lagsPerCall * load.overloadMs
         try {
           return await calls.call(peer, request, { ...options, timeoutMs })
         } catch (error) {

@@ -12,6 +12,8 @@ export const nodeTimes = {
   idleReaderMs: 200,
   /** Timeout for testing a link's URL. A reachable one answers sooner; a firewall that drops packets never does. */
   linkTryMs: 3_000,
+  /** How often an overloaded peer checks whether a member that it wants to call has been connected. */
+  connectedPollMs: 2_000,
   /** Interval between attempts to go online again after joining or leaving a cluster. */
   onlineRetryMs: 1_000,
   /** Timeout for asking a member how many bytes it holds. It is short because `potluck members` waits for it. */
