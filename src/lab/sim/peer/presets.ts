@@ -148,6 +148,24 @@ export const presets = {
       faults: [],
     }),
   },
+  overload: {
+    peers: 3,
+    steps: 8,
+    peersMin: 3,
+    bugs: [],
+    shapeOf: (random) => ({
+      ...paceOf(random),
+      reads: true,
+      overload: {
+        joinsPerMember: pick(random, [1, 1, 1.3, 2]),
+        eventMs: pick(random, [5, 15, 30]),
+        slowShare: pick(random, [0.3, 1, 1]),
+      },
+      trouble: 'still',
+      faultEverySteps: random.unit() < 0.3 ? 4 : Number.POSITIVE_INFINITY,
+      faults: [],
+    }),
+  },
   conversion: {
     ...{ peers: 4, steps: 30, peersMin: 3, bugs: [] },
     shapeOf: (random) => ({

@@ -10,6 +10,7 @@ import { Faults } from '../faults.ts'
 import { type Finding, failureReportOf } from '../history.ts'
 import { Year } from '../household/year.ts'
 import { Judged } from '../judged.ts'
+import { OverloadRun } from '../overload/run.ts'
 import { pinCheckers } from '../pins/ending.ts'
 import type { Moved } from '../pins/moves.ts'
 import { fork, pick } from '../random.ts'
@@ -97,6 +98,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   protected override readonly faultEverySteps: number
   readonly #world: World
   readonly #releases: ReleaseWatch
+  readonly #overload: OverloadRun | undefined
 
   constructor(deps: ModelDeps<PeerProgram, PeerHistory>, shape: ReturnType<Preset['shapeOf']>) {
     super(deps)
@@ -110,6 +112,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
     const ledger = new CopyLedger({ cluster, storage, faults: this.faults })
     this.#world = worldOf({ ...deps, shape, ledger, storage, users: this.clients, judged: this.judged }, this.faults)
     this.#releases = new ReleaseWatch(this.#world)
+    this.#overload = shape.overload && new OverloadRun(this.#world, shape.overload)
   }
 
   get pins(): World['pins'] {
@@ -137,6 +140,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
       },
     })
     program.store.pins.guard(this.#releases.guardOf(peer))
+    this.#overload?.watch(program.components)
     return program
   }
 
@@ -173,6 +177,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   override async work(steps: number): Promise<void> {
     const { pool, shape, history, versions, household, claims } = this.#world
     if (claims) return await new ClaimsRun(this.#world, claims, (some) => super.work(some)).live(steps)
+    if (this.#overload) return await this.#overload.live(() => super.work(steps))
     if (household) return await new Year(this.#world, household).live(steps)
     if (versions) {
       await super.work(steps)
@@ -209,7 +214,7 @@ class PeerModel extends Model<PeerProgram, Operation> {
   async judge(): Promise<Finding[]> {
     const { history, ledger, pool, shape } = this.#world
     this.clients.isWorking = false
-    if (shape.claims) return this.judged.findings
+    if (shape.claims || shape.overload) return this.judged.findings
     // Let pending calls finish first, since skipping time would make them time out.
     await this.cluster.time.run(round.runMs, () => this.clients.isIdle)
     await this.#check('healed', this.judged)
