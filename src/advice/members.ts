@@ -1,6 +1,8 @@
 // Advice about a cluster's members: their roles, software versions and capacity, and how to remove them.
 import * as commands from './commands.ts'
 
+export const leaveCancelled = `the restart has cancelled this machine's unfinished leave, and it is a full member again; '${commands.leave()}' starts over`
+
 export const offerSpace = `add a machine with '${commands.invite()}', or run '${commands.configCapacity('10GB')}' on a member`
 
 export const findAdmins = `'${commands.members()}' shows the admins`

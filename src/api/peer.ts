@@ -138,6 +138,23 @@ export const peerStatus = object({
   membersAlive: optional(count()),
   membersAway: optional(list(text<PeerId>(), 'the members that do not count as alive')),
   leaving: optional(flag('a leave has begun and has not finished')),
+  leaveCancelled: optional(flag('the last start has cancelled an unfinished leave')),
+  short: optional(
+    object(
+      { pins: count(), folders: count(), isPartial: flag('some members did not report, so there may be more') },
+      'what has fewer proven copies on online members than are wanted and possible, in the whole cluster',
+    ),
+  ),
+  receiving: optional(
+    list(
+      object({
+        peerId: text<PeerId>(),
+        bytes: count('the size of the copies that it has accepted and not completed'),
+        membersToCompare: count('members from which it has yet to receive records'),
+      }),
+      'the members that are taking over data, as after a join',
+    ),
+  ),
   records: optional(count('records that this peer keeps as an owner')),
   hints: optional(count('writes held for owners that were offline')),
   partitionsToHandOver: optional(count()),

@@ -2,6 +2,7 @@
 // peer's state can also be shown while no peer is running.
 
 import * as commands from '../../advice/commands.ts'
+import * as memberAdvice from '../../advice/members.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import { systemClock } from '../../base/clock.ts'
 import { counted, formatSize, formatTime, givenSize } from '../../core/units.ts'
@@ -95,11 +96,40 @@ export function shortText(status: Status): string {
     ...(status.leaving ? [`this machine is leaving the cluster; '${commands.leave()}' finishes that`] : []),
     ...(members > 0 ? [machines] : []),
     `${status.name} ${given ?? `has stored ${formatSize(store.bytes)}`}`,
+    ...backlogLines(status),
     ...lockedLines(status.locked),
     ...(status.mounts ?? []).map(mountLine),
     ...(reachability ? [reachability.why] : []),
     `more: '${commands.doctor()}', '${commands.statusVerbose()}'`,
   ].join('\n')
+}
+
+const receiversShown = 5
+
+/** What is short of copies, and the progress of joins and of this machine's leave. */
+function backlogLines(status: Status): string[] {
+  const { short, receiving = [], replicas, partitionsToHandOver = 0 } = status
+  const lines: string[] = []
+
+  if (short && short.pins + short.folders > 0) {
+    const counts = `${counted(short.pins, 'pin')} and ${counted(short.folders, 'folder')}`
+    lines.push(`short of copies on online machines: ${short.isPartial ? 'at least ' : ''}${counts}`)
+  }
+
+  for (const { peerId, bytes, membersToCompare } of receiving.slice(0, receiversShown)) {
+    const records = membersToCompare > 0 ? [`records from ${counted(membersToCompare, 'member')}`] : []
+    const content = bytes > 0 ? [`up to ${formatSize(bytes)} of content`] : []
+    lines.push(`${peerId} has yet to receive ${[...records, ...content].join(' and ')}`)
+  }
+  if (receiving.length > receiversShown) lines.push(`${receiving.length} machines in all are receiving data`)
+
+  if (status.leaving) {
+    const content = formatSize(replicas?.bytesToHandOver ?? 0)
+    lines.push(`still to hand off: ${counted(partitionsToHandOver, 'partition')} of records and ${content} of content`)
+  }
+  if (status.leaveCancelled) lines.push(`note: ${memberAdvice.leaveCancelled}`)
+
+  return lines
 }
 
 function awayText({ membersAway: away = [] }: Status): string {
@@ -152,6 +182,7 @@ function longText(status: Status): string {
     ...offSiteLines({ offSite: status.offSite }, Number.POSITIVE_INFINITY),
     ...(status.notices ?? []),
     ...lockedLines(status.locked),
+    ...backlogLines(status),
     ...(status.replicas ? [replicasLine(status.replicas)] : []),
     ...(status.waiting && status.waiting.pins > 0 ? [waitingText(status.waiting)] : []),
     `sent ${formatSize(status.bytesSent ?? 0)}, received ${formatSize(status.bytesReceived ?? 0)}`,

@@ -207,6 +207,16 @@ export const onOneSite = row('content', {
   name: maybe(sentence('name', 256)),
 })
 
+const backlog = row('backlog', {
+  /** The coordinated pins and sets with fewer copies online than are wanted and possible. */
+  shortPins: count('number of pins'),
+  shortSets: keys,
+  /** The size of the replicas that the member has accepted and never completed. */
+  bytesToReceive: size,
+  membersToCompare: count('number of members'),
+})
+export type Backlog = TypeOf<typeof backlog>
+
 const heldRevision = row('revision', { manifest: cid, subject: maybe(cid) })
 export type HeldRevision = TypeOf<typeof heldRevision>
 
@@ -225,6 +235,7 @@ const answer = rows('answer', 'kind', {
     isCopying: flag,
     doubt: maybe(doubt),
     onOneSite: maybe(list('list of content', onOneSite, limits.oneSiteListed)),
+    backlog: maybe(backlog),
   },
   /** One byte for each block: 1 if it is there. */
   has: { ...head, present: bytes('list of answers', groupLimits.blocksProbed) },

@@ -27,7 +27,7 @@ import type {
 import type { Rights } from '../../core/rights.ts'
 import type { NamedRoots, RootsChange } from '../../core/roots.ts'
 import type { TypeOf } from '../../core/shapes.ts'
-import type { Cause, doubt, onOneSite, orphan, ruled } from './messages.ts'
+import type { Backlog, Cause, doubt, onOneSite, orphan, ruled } from './messages.ts'
 
 /** A record as pins see it: its concurrent values, and their combined version (`context`). */
 export interface PinRecord {
@@ -67,6 +67,7 @@ export interface PinRecords {
   watchBriefly(key: string, listener: (record: PinRecord) => void): () => void
   /** False while records are on their way to or from this peer, so that some pins may have no coordinator. */
   isInformed(): boolean
+  membersToCompare?(): number
 }
 
 /** The roots that this peer's store must not collect. */
@@ -223,6 +224,8 @@ export interface Shortage {
   down?: { pins: string[]; folders: string[] }
   /** Members that did not answer, so the counts may be too low. */
   unreached: PeerId[]
+  /** The members that reported unfinished work. */
+  backlogs?: (Backlog & { peer: PeerId })[]
   /** Some pins or folders lack copies that are being made. They are not among `pins`. */
   isCopying?: boolean
   /** Why the answer may be incomplete, although the members that it needs are online. */

@@ -18,7 +18,7 @@ import { onOneSiteHere } from './one-site.ts'
 import { pinKey } from './pin.ts'
 import type { Doubt } from './ports.ts'
 import type { Reconciler } from './reconcile/reconciler.ts'
-import { waitingHere } from './shortage.ts'
+import { backlogHere, waitingHere } from './shortage.ts'
 import { poolLevel } from './upgrades.ts'
 
 /** The approximate size of one holder's entry in a report. */
@@ -97,7 +97,8 @@ export async function handleRequest(deps: ServeDeps, request: Request, from: Pee
     case 'waiting': {
       deps.pinSets.retrySoon()
       const [doubt, onOneSite] = [doubtOf(deps, request.away), request.hasSites ? onOneSiteHere(deps) : undefined]
-      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite }
+      const backlog = backlogHere(deps)
+      return { ...head(), kind: 'waiting', ...waitingHere(deps, request.except), doubt, onOneSite, backlog }
     }
   }
 }

@@ -10,8 +10,9 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Context } from './context.ts'
 import type { Coordinator } from './coordinator/coordinator.ts'
 import { askCoordinators, type ReportDeps, reportOn } from './coordinator/reports.ts'
+import type { Holder } from './holder/holder.ts'
 import { pinLimits, pinTimes } from './limits.ts'
-import type { Reason } from './messages.ts'
+import type { Backlog, Reason } from './messages.ts'
 import { copiesOf, decodePinOf, isOfPin, isWanted, pinSetPrefix, setOfKey } from './pin.ts'
 import type { OnOneSite, Shortage } from './ports.ts'
 import { causeOf, hasPossibleCopies, joinOnOneSite, untrackedText } from './verdict.ts'
@@ -48,6 +49,34 @@ export function waitingHere(
   return { pins: found.reduce((sum, { pins }) => sum + pins, 0), reasons: combine(found), isCopying }
 }
 
+/** This member's unfinished work, whether or not it is blocked. Undefined if there is none. */
+export function backlogHere(deps: Context & { coordinator: Coordinator; holder: Holder }): Backlog | undefined {
+  const { coordinator, presence, holdings, holder, records } = deps
+
+  let shortPins = 0
+  const sets = new Set<string>()
+  for (const tracked of coordinator.coordinated()) {
+    const { key, pin } = tracked
+    if (!isWanted(pin) || pin.set || pin.group?.blocks === 0) continue
+
+    const held = pin.holders.filter((peer) => coordinator.confirms(tracked, peer) && presence.seesPeer(peer)).length
+    if (held >= copiesOf(pin) || hasPossibleCopies(held, copiesOf(pin), coordinator.possibleFor(pin))) continue
+
+    if (pin.group) sets.add(setOfKey(key))
+    else shortPins++
+  }
+
+  let bytesToReceive = 0
+  for (const replica of holdings.open())
+    if (!replica.wasHeld && isWanted(replica.pin) && !holder.stateOf(replica).isFull)
+      bytesToReceive += replica.sizeBytes
+
+  const membersToCompare = records.membersToCompare?.() ?? 0
+  if (shortPins + sets.size + bytesToReceive + membersToCompare === 0) return undefined
+
+  return { shortPins, shortSets: [...sets].slice(0, pinLimits.perMessage), bytesToReceive, membersToCompare }
+}
+
 /** Asks every online member for its `waitingHere`, and adds up the answers. */
 export async function waitingAnywhere(
   deps: ShortageDeps,
@@ -61,7 +90,7 @@ export async function waitingAnywhere(
   const onOneSite: OnOneSite[] = []
   const unasked: PeerId[] = []
   let pins = 0
-  const progress: Pick<Shortage, 'isCopying' | 'doubt'> = {}
+  const progress: Pick<Shortage, 'isCopying' | 'doubt' | 'backlogs'> = {}
   const ask = async (peer: PeerId): Promise<void> => {
     const question = (signal: AbortSignal) =>
       peers.ask(peer, { kind: 'waiting', except, away: absent, hasSites }, 'waiting', { signal })
@@ -72,6 +101,7 @@ export async function waitingAnywhere(
       if (waiting.onOneSite) onOneSite.push(...waiting.onOneSite)
       else unasked.push(peer)
       if (waiting.isCopying) progress.isCopying = true
+      if (waiting.backlog) progress.backlogs = [...(progress.backlogs ?? []), { ...waiting.backlog, peer }]
       if (waiting.doubt) progress.doubt = waiting.doubt
     } catch (error) {
       signal?.throwIfAborted()

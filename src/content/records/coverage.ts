@@ -145,11 +145,15 @@ export class CatchUpWorker extends WakeableWorker {
 
   /** True if no live member is left to compare records with, or this peer is leaving. Dead members are ignored. */
   get hasComparedWithLiveMembers(): boolean {
+    return this.membersToCompare === 0
+  }
+
+  get membersToCompare(): number {
     const { membership, rings, coverage } = this.#deps
     const { ring, heard } = this.#progress
     const isOpen = (peer: PeerId): boolean =>
       membership.member(peer)?.liveness !== 'dead' && !(ring === this.#ring && heard.has(peer))
-    return coverage.isCurrent || !rings.stays || !this.#sources.some(isOpen)
+    return coverage.isCurrent || !rings.stays ? 0 : this.#sources.filter(isOpen).length
   }
 
   get #ring(): string {

@@ -466,6 +466,11 @@ export class Records implements AsyncDisposable {
     return obstaclesToAbsence(this.#components, signal)
   }
 
+  /** The live members from which this one has yet to receive records after a change of members. */
+  membersToCompare(): number {
+    return this.#components.catchUp.membersToCompare
+  }
+
   /** Changes the number of owners per key. */
   change({ copies }: Pick<RecordsOptions, 'copies'>): void {
     const { rings, handOff, catchUp, layoutWorker } = this.#components

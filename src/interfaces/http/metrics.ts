@@ -28,9 +28,10 @@ export function serveMetrics(app: FastifyInstance, peer: Pick<Peer, 'status'>): 
   })
 }
 
+const one = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
+
 export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUse): Metric[] {
   const { store, replicas, relaying, waiting, workers = [], failures = [] } = status
-  const one = (name: string, value: Sample[0], help: string): Metric => ({ name, help, samples: [[value]] })
   const each = (name: string, of: (worker: (typeof workers)[number]) => number, help: string): Metric => ({
     name,
     help,
@@ -64,6 +65,7 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     one('potluck_pins_held', replicas?.pins, 'pins held by this peer'),
     one('potluck_pins_driven', replicas?.driven, 'pins whose replication this peer coordinates'),
     one('potluck_pins_short', replicas?.underReplicated, 'coordinated pins that are under-replicated'),
+    ...backlogMetrics(status),
     one('potluck_records', status.records, 'records stored by this peer'),
     one('potluck_hints', status.hints, 'writes held for offline members'),
     one('potluck_partitions_to_hand_over', status.partitionsToHandOver, 'record partitions awaiting handoff'),
@@ -88,6 +90,34 @@ export function metricsOf(status: Status, { cpuSeconds, memoryBytes }: ProcessUs
     },
     one('process_cpu_seconds_total', cpuSeconds, 'CPU time'),
     one('process_resident_memory_bytes', memoryBytes, 'resident memory'),
+  ]
+}
+
+function backlogMetrics({ peerId, short, receiving, replicas }: Status): Metric[] {
+  const own = receiving?.find((member) => member.peerId === peerId)
+
+  return [
+    one(
+      'potluck_cluster_pins_short',
+      short?.pins,
+      'pins in the cluster with fewer copies online than are wanted and possible',
+    ),
+    one(
+      'potluck_cluster_folders_short',
+      short?.folders,
+      'folders in the cluster with fewer copies online than are wanted and possible',
+    ),
+    one(
+      'potluck_to_receive_bytes',
+      receiving && (own?.bytes ?? 0),
+      'size of the copies that this peer has accepted and not completed',
+    ),
+    one(
+      'potluck_members_to_compare',
+      receiving && (own?.membersToCompare ?? 0),
+      'members from which this peer has yet to receive records',
+    ),
+    one('potluck_to_hand_over_bytes', replicas?.bytesToHandOver, 'content that this leaving peer has yet to hand off'),
   ]
 }
 

@@ -5,6 +5,7 @@
 // Apart from the handshake, requests are accepted only from peers that have proven their membership. A hub without the
 // secret also opens this component, which then has no members and stays inactive.
 
+import * as memberAdvice from '../../advice/members.ts'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { Listeners } from '../../base/listeners.ts'
@@ -82,6 +83,7 @@ export class Members implements Membership, AsyncDisposable {
   #calls: Calls | undefined
   /** The last warning logged. Several members often cause the same one, which is not repeated. */
   #warned: string | undefined
+  #wasLeaving = false
   #listedDuplicate: string | undefined
   #listed: ReadonlyMap<PeerId, Member> | undefined
 
@@ -129,6 +131,9 @@ export class Members implements Membership, AsyncDisposable {
     scope.defer(() => this.#memberList.close())
     if (admission.proof()) {
       this.#memberList.load()
+      this.#wasLeaving = this.#memberList.own?.state === 'leaving'
+      if (this.#wasLeaving) this.#deps.log.warn(memberAdvice.leaveCancelled)
+
       if (this.standing === 'member') await this.#memberList.claim({})
       else this.#deps.log.warn(this.status())
     }
@@ -268,6 +273,11 @@ export class Members implements Membership, AsyncDisposable {
     if (!own || (own.zone === zone && own.capacity === capacity && own.presence === presence)) return
     await this.#memberList.claim({ zone, capacity, presence })
     await this.#reconcileWithSome()
+  }
+
+  /** True if this start has cancelled an unfinished leave, and no other has begun. */
+  get hasCancelledLeave(): boolean {
+    return this.#wasLeaving && this.#memberList.own?.state === 'joined'
   }
 
   /** Leaves the ring but keeps serving. Resolves when that is stored and sent. Throws NOT_JOINED. */

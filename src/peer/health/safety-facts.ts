@@ -144,6 +144,7 @@ function jointShortage(all: readonly Shortage[]): Omit<Shortage, 'down' | 'sites
     unreached: [...new Set(all.flatMap(({ unreached }) => unreached))],
     ...(all.some(({ isPartial }) => isPartial) && { isPartial: true }),
     isCopying: all.some(({ isCopying }) => isCopying),
+    backlogs: all.flatMap(({ backlogs = [] }) => backlogs),
     doubt: all.find(({ doubt }) => doubt)?.doubt,
   }
 }

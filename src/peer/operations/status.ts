@@ -4,6 +4,8 @@
 import type { PeerConnection } from '../../api/cluster.ts'
 import type { CheckResult, Status } from '../../api/peer.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { pinSetPrefix } from '../../content/pins/pin.ts'
+import type { Shortage } from '../../content/pins/ports.ts'
 import { sentenceOfTrouble } from '../../network/members/problems.ts'
 import { certificateCheck } from '../health/doctor/certificate-check.ts'
 import { diagnose, type OnlineFacts } from '../health/doctor/doctor.ts'
@@ -70,7 +72,12 @@ async function statusOf(
   const notices = monitor.notices().map(sentenceOfTrouble)
   const exclusion = exclusionOf(online)
   const { replicas, offSite } = safety
-  const { isCopying: _, doubt: __, ...waiting } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
+  const {
+    isCopying: _,
+    doubt: __,
+    backlogs: ___,
+    ...waiting
+  } = safety.waiting ?? { pins: 0, reasons: [], unreached: [] }
   const verdict = (exclusion ?? replicas) && safetyOf({ ...safety, exclusion })
   const stated = verdict && problemOfVerdict({ ...safety, exclusion }, problems)
   const lost = [
@@ -97,6 +104,8 @@ async function statusOf(
     ...(notices.length > 0 && { notices }),
     ...(components.members.standing === 'member' && { voting: { state, voters, absent } }),
     ...(components.members.member(host.network.self)?.state === 'leaving' && { leaving: true }),
+    ...(components.members.hasCancelledLeave && { leaveCancelled: true }),
+    ...(safety.waiting && backlogOf(safety.waiting)),
     members: members.length,
     membersAlive: members.filter(({ liveness }) => liveness === 'alive').length,
     membersAway: members.flatMap(({ peer, liveness }) => (liveness === 'alive' ? [] : peer)),
@@ -111,6 +120,27 @@ async function statusOf(
     workers: [...loops, ...(components.vault()?.loops ?? [])].map((loop) => loop.status()),
     uptimeSeconds: Math.round(uptimeMs / 1000),
   }
+}
+
+function backlogOf({ backlogs = [], unreached, isPartial }: Shortage): Pick<Status, 'short' | 'receiving'> {
+  const sets = [...new Set(backlogs.flatMap(({ shortSets }) => shortSets))]
+  const largePins = sets.filter((set) => set.startsWith(pinSetPrefix)).length
+  const short = {
+    pins: backlogs.reduce((sum, { shortPins }) => sum + shortPins, largePins),
+    folders: sets.length - largePins,
+    isPartial: isPartial === true || unreached.length > 0,
+  }
+
+  // A member reports its plain and its encrypted content separately.
+  const busy = backlogs.filter(({ bytesToReceive, membersToCompare }) => bytesToReceive + membersToCompare > 0)
+  const byPeer = Map.groupBy(busy, ({ peer }) => peer)
+  const receiving = Array.from(byPeer, ([peerId, parts]) => ({
+    peerId,
+    bytes: parts.reduce((sum, { bytesToReceive }) => sum + bytesToReceive, 0),
+    membersToCompare: Math.max(...parts.map(({ membersToCompare }) => membersToCompare)),
+  }))
+
+  return { short, receiving: receiving.sort((a, b) => b.bytes - a.bytes) }
 }
 
 /** Runs the checks of `doctor`. */

@@ -284,6 +284,7 @@ test('messages survive encoding and decoding, and malformed ones are refused cle
       pins: 4,
       isCopying: true,
       doubt: 'records',
+      backlog: { shortPins: 1, shortSets: ['set'], bytesToReceive: 2, membersToCompare: 3 },
       onOneSite: [{ cause: 'room', isFolder: true, count: 1, set: 'f', name: 'photos' }],
     },
     { ...head, kind: 'noted' as const, level: 1, freeBytes: 9, storedBytes: 11, isDamaged: true },
