@@ -8,6 +8,7 @@ import type { PeerId } from '../../core/peer.ts'
 import type { Membership } from '../../core/ports.ts'
 import { recordLimits, recordTimes } from './limits.ts'
 import type { RecentWrite, Watched } from './messages.ts'
+import type { Replica } from './replica.ts'
 
 /** The members that can receive gossip now. Storage machines lack the key for it. */
 export function listeningMembers(membership: Membership): Member[] {
@@ -20,6 +21,7 @@ export function listeningMembers(membership: Membership): Member[] {
 
 export class Audience {
   readonly #membership: Membership
+  readonly #replica: Replica
   readonly #clock: Clock
   readonly #watched = new Map<PeerId, Watched>()
   /** For single keys, the members that await a change, each with the time at which that ends. */
@@ -29,7 +31,8 @@ export class Audience {
   /** The time of the newest write that `#writtenAtMs` has dropped. */
   #forgottenAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: { membership: Membership; clock: Clock }) {
+  constructor(deps: { membership: Membership; replica: Replica; clock: Clock }) {
+    this.#replica = deps.replica
     this.#membership = deps.membership
     this.#clock = deps.clock
   }
@@ -71,9 +74,16 @@ export class Audience {
   recent(prefixes: readonly string[], withinMs: number): { recent: RecentWrite[]; more: boolean } {
     const nowMs = this.#clock.monotonicMs()
     const recent: RecentWrite[] = []
+    let roomBytes = recordLimits.bytesPerMessage
+
     for (const [key, atMs] of this.#writtenAtMs) {
       const ageMs = Math.floor(nowMs - atMs)
-      if (ageMs <= withinMs && prefixes.some((prefix) => key.startsWith(prefix))) recent.push([key, ageMs])
+      if (ageMs > withinMs || !prefixes.some((prefix) => key.startsWith(prefix))) continue
+
+      const stored = this.#replica.bytesOf(key)
+      const set = stored && stored.byteLength <= roomBytes ? stored : null
+      roomBytes -= set?.byteLength ?? 0
+      recent.push({ key, ageMs, set })
     }
     return { recent, more: prefixes.length > 0 && nowMs - this.#forgottenAtMs <= withinMs }
   }

@@ -71,7 +71,8 @@ const prefixes = list('list of prefixes', partOfKey, recordLimits.watchedPrefixe
 /** The prefixes that a member watches. `revision` orders the reports of one `run` of its process. */
 const watched = row('watched prefixes', { run: text('run', 16), revision: count('revision'), prefixes })
 export type Watched = TypeOf<typeof watched>
-const recentWrite = tuple<readonly [key: string, ageMs: number]>('recent write', key, count('age'))
+/** `set` is null if the record did not fit into the answer. */
+const recentWrite = row('recent write', { key, ageMs: count('age'), set: nullable(set) })
 export type RecentWrite = TypeOf<typeof recentWrite>
 
 /**

@@ -121,7 +121,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   const listingHooks: ServeDeps['listingHooks'] = new Map()
   const labels = new MachineLabels()
   const silence = new SilenceJudge({ membership, rings, coverage, formation, labels, log })
-  const audience = new Audience({ membership, clock })
+  const audience = new Audience({ membership, replica, clock })
   return {
     ...deps,
     ...stores,
@@ -218,8 +218,8 @@ function gossipOf(components: Components, coordinator: QuorumCoordinator): Gossi
 function reporterOf(components: Components, coordinator: QuorumCoordinator): WatchReporter {
   const { membership, audience, watchers, peers, rings, clock, random, log } = components
   // An owner's watchers are notified by its replica.
-  const refresh = async (key: string): Promise<void> => {
-    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, null, ''])
+  const refresh = async (key: string, set: Uint8Array | null): Promise<void> => {
+    if (!rings.isOwner(partitionOf(key))) await handleGossip(components, coordinator, [key, set, ''])
   }
 
   const reporter = new WatchReporter({ membership, audience, watchers, peers, refresh, clock, random, log })

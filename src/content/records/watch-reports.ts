@@ -1,5 +1,5 @@
 // Reports to every member which prefixes this peer watches, so that they send it those writes and no others
-// (audience.ts). A report is repeated until it is acknowledged. The answer names the keys that were written while the
+// (audience.ts). A report is repeated until it is acknowledged. The answer has the records that were written while the
 // report was on its way, so a watch has no gap at its start. It also has the member's own prefixes, which this peer
 // needs after a restart.
 
@@ -25,8 +25,8 @@ interface ReportDeps {
   audience: Audience
   watchers: Watchers
   peers: RecordsClient
-  /** Reads a key and notifies its watchers. */
-  refresh: (key: string) => Promise<void>
+  /** Notifies the watchers of a key. Without `set`, it reads the key first. */
+  refresh: (key: string, set: Uint8Array | null) => Promise<void>
   clock: Clock
   random: Random
   log: Log
@@ -146,10 +146,10 @@ export class WatchReporter extends WakeableWorker {
 
     // A write happened at least its age before the answer arrived, whatever the two clocks show.
     const answeredMs = clock.monotonicMs()
-    for (const [key, ageMs] of answer.recent) {
+    for (const { key, ageMs, set } of answer.recent) {
       signal.throwIfAborted()
       const mayBeMissed = added.some(([prefix, { sinceMs }]) => key.startsWith(prefix) && answeredMs - ageMs >= sinceMs)
-      if (mayBeMissed) await refresh(key)
+      if (mayBeMissed) await refresh(key, set)
     }
   }
 }

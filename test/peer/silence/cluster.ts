@@ -9,6 +9,9 @@ import { assemble } from '../../../src/peer/node/assemble.ts'
 export const contentOf = (text) => streamOf(Buffer.from(text))
 export const textOf = async (chunks) => Buffer.concat(await Array.fromAsync(chunks)).toString()
 
+/** Further members join at once, since every member computes every ring that it sees. */
+const joiningSingly = 12
+
 /** Each machine has `peer`, and a `disk` at /files. */
 export async function simulatedCluster(size, settings = () => ({})) {
   const machines = []
@@ -24,8 +27,9 @@ export async function simulatedCluster(size, settings = () => ({})) {
 
   for (let at = 0; at < size; at++) {
     machines.push({ sim: cluster.add({ capacity: 100e9 }) })
-    await cluster.startAll([machines[at].sim])
+    if (at < joiningSingly) await cluster.startAll([machines[at].sim])
   }
+  if (size > joiningSingly) await cluster.startAll(machines.slice(joiningSingly).map(({ sim }) => sim))
   await cluster.time.run(15_000)
 
   return Object.assign(machines, {
