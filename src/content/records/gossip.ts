@@ -4,7 +4,7 @@
 //
 // Each member has a topic of its own, which nobody else receives or forwards. The common topic costs every member a
 // message from each of its mesh peers. It serves members that are not connected to this peer or have no topic of their
-// own, and large audiences.
+// own, large audiences, and the smallest clusters.
 
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
@@ -105,12 +105,13 @@ export class Gossip implements Disposable {
   }
 
   async #spread(): Promise<void> {
-    const { audience, broadcast } = this.#deps
+    const { audience, broadcast, membership } = this.#deps
+    const isSmall = membership.view().members.length <= recordLimits.floodedMembersMax
     const forAll = new Set<News>()
     const byRecipient = new Map<PeerId, News[]>()
     for (const { news, recipients } of this.#take()) {
       const isFew = recipients.length <= recordLimits.newsRecipientsMax
-      if (!isFew || !recipients.every((peer) => audience.hasReported(peer))) forAll.add(news)
+      if (isSmall || !isFew || !recipients.every((peer) => audience.hasReported(peer))) forAll.add(news)
       else for (const peer of recipients) byRecipient.set(peer, [...(byRecipient.get(peer) ?? []), news])
     }
 

@@ -118,6 +118,8 @@ export const recordLimits = {
   handOffFailuresMax: 64,
   /** Keys queued for gossip: a few seconds of the fastest writer, and 4 MB with the longest keys. */
   newsWaiting: 8_192,
+  /** Up to this size a cluster gossips to everybody. That costs little there, and gets around a broken link. */
+  floodedMembersMax: 3,
   /** Members that each get their own gossip message about a write. For more, one message goes to everybody. */
   newsRecipientsMax: 24,
   /** Prefixes that a member reports as watched. It reports shorter ones if it has more. */
