@@ -64,6 +64,12 @@ export class Lag implements Disposable {
     else if (peer === this.#forwarded.peer) this.#extend()
   }
 
+  /** The heads whose authors a fetch should ask first. Members that lag like this one have nothing new. */
+  likelySources(heads: readonly Head[]): readonly Head[] {
+    const committer = heads.find(({ peer }) => peer === this.#forwarded?.peer)
+    return committer ? heads.filter((head) => head === committer || head.keeps !== 'nothing') : heads
+  }
+
   /** Merges the writes that this member has forwarded, if it can. Throws only if it is aborted. */
   async end(signal: AbortSignal | undefined): Promise<void> {
     const { clock, log } = this.#deps

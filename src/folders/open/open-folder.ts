@@ -146,8 +146,8 @@ export class OpenFolder implements AsyncDisposable {
   ): Promise<OpenFolder> {
     await using scope = new Scope()
     const heads = new Map(before?.others.map((head) => [head.peer, head]))
-    const sources = () => peersOf(deps.membership, heads.values())
     let folder: OpenFolder | undefined
+    const sources = () => peersOf(deps.membership, folder?.lag.likelySources([...heads.values()]) ?? heads.values())
     const isSafe = async (state: State) => (await folder?.replication.isSafe(state)) ?? false
     const writers = before?.writers.reopened(options) ?? new Writers(deps, options)
     if (isNew) writers.confirm()
