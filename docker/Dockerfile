@@ -1,4 +1,5 @@
-# The image of a peer, that of a hub's reverse proxy, and that of the NAT gateways of the network in compose.yaml. Build from the top of the repository:
+# The image of a peer, and those of a hub's reverse proxy, a cluster's load balancer and the NAT gateways in compose.yaml.
+# Build from the top of the repository:
 #
 #   docker build -t potluck -f docker/Dockerfile .
 #   docker run -d --name potluck -v potluck:/data -p 4101:4101 potluck
@@ -49,6 +50,15 @@ RUN chmod a+r /etc/caddy/Caddyfile
 ENV XDG_DATA_HOME=/data XDG_CONFIG_HOME=/data
 USER node
 ENTRYPOINT ["caddy", "run", "--config", "/etc/caddy/Caddyfile"]
+
+FROM node:26-bookworm-slim AS balancer
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends haproxy \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/*
+COPY docker/cluster/haproxy.cfg /etc/haproxy/
+RUN chmod a+r /etc/haproxy/haproxy.cfg
+USER node
+ENTRYPOINT ["/usr/sbin/haproxy", "-W", "-db", "-f", "/etc/haproxy/haproxy.cfg"]
 
 FROM node:26-bookworm-slim AS peer
 ENV NODE_ENV=production POTLUCK_HOME=/data POTLUCK_STDOUT_LOGGED=1
