@@ -70,6 +70,7 @@ const components: Record<string, Component> = {
     'uint8arraylist',
     'uint8arrays',
     'node:crypto',
+    'node:dns/promises',
     'node:module',
     'node:net',
     'node:os',

@@ -132,6 +132,16 @@ function followNames(output: Context['output'], peer: Pick<LocalPeer, 'follow'>)
   })
 }
 
+function logTo(output: Output, form: LogForm): ReturnType<typeof adjustableLog> {
+  const lines = lineLog('debug', (line) => output.say(line), {
+    form,
+    now: () => new Date(systemClock.nowMs()).toISOString(),
+    reword: (sentence) => output.named(sentence),
+  })
+
+  return adjustableLog(lines, 'info')
+}
+
 async function start(
   context: Context,
   flags: Partial<Config>,
@@ -144,12 +154,7 @@ async function start(
   const stop = new AbortController()
   const signal = AbortSignal.any([context.signal, stop.signal])
   const { openPeer } = await import('../../peer/operations/open.ts')
-  const lines = lineLog('debug', (line) => output.say(line), {
-    form,
-    now: () => new Date(systemClock.nowMs()).toISOString(),
-    reword: (sentence) => output.named(sentence),
-  })
-  const log = adjustableLog(lines, 'info')
+  const log = logTo(output, form)
   const [isNew, wasStarted] = [await home.isMissing(), hasKeys(home)]
   await using peer = await openPeer({
     home,

@@ -1,8 +1,7 @@
 // `GET /ready`, the probe for load balancers. It needs no credentials.
 import type { FastifyInstance } from 'fastify'
-import type { Ready } from '../../peer/node/ready.ts'
 
-export function serveReady(app: FastifyInstance, ask: () => Ready): void {
+export function serveReady(app: FastifyInstance, ask: () => { ready: boolean }): void {
   app.get('/ready', async (_request, reply) => {
     const answer = ask()
 

@@ -9,7 +9,6 @@ import { operations, type Peer } from '../../api/operations.ts'
 import { systemClock } from '../../base/clock.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Rpc } from '../../peer/kubo/rpc.ts'
-import type { Ready } from '../../peer/node/ready.ts'
 import type { RoutingIndex } from '../../peer/operations/routing-index.ts'
 import { serveOperations } from './answers.ts'
 import { serveEvents } from './events.ts'
@@ -41,7 +40,7 @@ export interface ApiServerOptions {
   token: string
   version: string
   /** Answers `/ready`. If absent, that route is not served. */
-  ready?: () => Ready
+  ready?: () => { ready: boolean }
   /** The data source of `/routing/v1`. Without it, those routes are not served. */
   index?: RoutingIndex
   /** The login links and sessions of the web page. If absent, the page is not served. */

@@ -29,9 +29,9 @@ import { runningPeerOf } from '../http-client/running-peer.ts'
 import { plainLinks } from '../links/plain-links.ts'
 import { realEnvironment } from '../node/environment.ts'
 import { awaitFirstMember } from '../node/first-contact.ts'
-import { adoptSecret, readSecretFile } from '../node/secret-file.ts'
 import { followingRenames } from './folders/follow-rename.ts'
 import { LocalPeer } from './local-peer.ts'
+import { adoptSecret, readSecretFile } from './secret-file.ts'
 import type { OpenHome } from './setup/second-home.ts'
 
 export interface OpenOptions extends Abortable {

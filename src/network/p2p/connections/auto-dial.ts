@@ -15,7 +15,7 @@ import { times } from '../../../core/times.ts'
 import { counted } from '../../../core/units.ts'
 import { isOwnAddress } from '../failures.ts'
 import { networkLimits } from '../limits.ts'
-import { addressesBehind } from './shared-names.ts'
+import { addressesBehind } from './dns-names.ts'
 
 interface Target {
   dial: string | PeerInfo

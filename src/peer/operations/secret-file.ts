@@ -15,8 +15,8 @@ import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { expandPath } from '../home/local-path.ts'
 import { clusterTables } from '../home/tables.ts'
-import { hasLeft } from './departure.ts'
-import { expectedRow } from './expected-members.ts'
+import { hasLeft } from '../node/departure.ts'
+import { expectedRow } from '../node/expected-members.ts'
 
 /** Undefined for a home directory that has a cluster. It creates nothing. Throws CONFIG_INVALID. */
 export async function readSecretFile(home: Home, path: string, flags: Partial<Config>): Promise<Secrets | undefined> {
