@@ -40,6 +40,7 @@ export class HandOffWorker extends WakeableWorker {
   #finished: { view: View; copies: number; peers: Set<PeerId> } | undefined
   #hasRequestFailed = false
   #failedSteps = 0
+  #isBusy = false
 
   constructor(deps: HandOffDeps) {
     super()
@@ -56,6 +57,14 @@ export class HandOffWorker extends WakeableWorker {
   /** Partitions that are held here and owned by others only. */
   toHandOver(): number[] {
     return this.#deps.replica.digests.held().filter((partition) => !this.#deps.rings.isOwner(partition))
+  }
+
+  /** Answers a member that waits for this hand-off. A write that raced a ring change must not await the next poll. */
+  confirmDrained(): boolean {
+    const isDrained = this.toHandOver().length === 0
+    if (!isDrained && !this.#isBusy) this.wake()
+
+    return isDrained
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {
@@ -81,11 +90,11 @@ export class HandOffWorker extends WakeableWorker {
     if (rings.earlier.length > 0) await rings.settle(await this.#done(signal), epoch)
     // Poll often while leaving: the leave waits for the hand-off, and this peer may still get new records.
     const isLeaving = this.#deps.membership.member(this.#deps.membership.self)?.state === 'leaving'
-    const isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
+    this.#isBusy = waiting > 0 || rings.earlier.length > 0 || isLeaving
 
     this.#failedSteps = this.#hasRequestFailed ? this.#failedSteps + 1 : 0
     const retryMs = backOffMs(this.#failedSteps, { firstMs: recordTimes.handOffRetryMs, mostMs: retryMostMs })
-    return { next: 'later', delayMs: isBusy ? retryMs : recordTimes.handOffPollMs }
+    return { next: 'later', delayMs: this.#isBusy ? retryMs : recordTimes.handOffPollMs }
   }
 
   /** Sends a partition to its owners. Returns true if it was then deleted here. */

@@ -149,7 +149,7 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
   const serving: ServeDeps = {
     ...storage,
     fill: async (stamp) => (await transfer?.fill(stamp)) ?? false,
-    isDrained: () => handOff?.toHandOver().length === 0,
+    isDrained: () => handOff?.confirmDrained() === true,
     onIssued: (key, missing = []) => gossip?.announce(key, [...audience.noteWrite(key), ...missing]),
     watched: () => reporter?.watched ?? { run: '', revision: 0, prefixes: [''] },
   }
