@@ -220,7 +220,6 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   const machines = scope.use(new MachineNameSync({ ...components, table }, config))
   components.records.votes.useNames(machines.names)
   const questions = await openQuestions(deps, components, scope)
-  const buckets = await openBucketProtocols(deps, components, scope)
   const problemCalls = await observe(deps.observer, components, scope)
   const kept = announceKept(store.pins, components.announcer)
   const uptime = scope.use(uptimeWorker({ ...deps, table: store.table(uptimeTable) }, () => inForce.presence === ''))
@@ -231,7 +230,6 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
   return {
     ...{ host, components, folders, objects, machines, ...questions, problemCalls, hubs, knownHubs, loops },
     ...secrets,
-    buckets,
     log,
     async change(config) {
       const isPresenceNew = config.presence !== inForce.presence
@@ -274,11 +272,15 @@ function runStoreWorkers(
 }
 
 async function openQuestions(
-  { clock, plainLinks, isExposed, inheritKey }: OnlineDeps,
-  { openCalls, ledger, members }: Components,
+  deps: OnlinePorts,
+  components: Components,
   scope: Scope,
-): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers'>> {
+): Promise<Pick<Online, 'linkTries' | 'linkLists' | 'zoneRisks' | 'keyHandovers' | 'buckets'>> {
+  const { clock, plainLinks, isExposed, inheritKey } = deps
+  const { openCalls, ledger, members } = components
+
   return {
+    buckets: await openBucketProtocols(deps, components, scope),
     linkTries: scope.use(await openCalls({ protocol: tryProtocol, answer: answerTries({ fetch: fetchLate, clock }) })),
     linkLists: scope.use(await openCalls({ protocol: linkListProtocol, answer: answerLinkLists(ledger, plainLinks) })),
     keyHandovers: scope.use(
