@@ -209,6 +209,8 @@ export const networkTimes = {
   handshakeMs: 8_000,
   /** Timeout for a handshake over TCP, and for negotiating a stream. It allows for an overloaded machine. */
   slowHandshakeMs: 30_000,
+  /** Timeout for the next handshake after that: time for the other peer to work off a socket from every member. */
+  repeatedHandshakeMs: 180_000,
   /** Timeout for identify and identify-push. They are never retried, and an overloaded machine takes long. */
   identifyMs: 40_000,
   /** A connection whose peer is still unidentified this long after `identifyMs` is closed. */

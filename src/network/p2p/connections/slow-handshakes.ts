@@ -5,6 +5,7 @@ import type { Connection } from '@libp2p/interface'
 import { abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { Lru } from '../../../base/lru.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
 /** Calls `onAccepted` when the socket is connected and the handshake begins. */
@@ -19,6 +20,8 @@ export class SlowHandshakes implements Disposable {
   readonly #clock: Clock
   /** By address, the handshakes whose dials have timed out. */
   readonly #overdue = new Map<string, Attempt>()
+  /** The addresses whose last overdue handshake was given up. */
+  readonly #givenUp = new Lru<string, true>(networkLimits.failedAddressesMax)
   #isClosed = false
 
   constructor(clock: Clock) {
@@ -57,8 +60,14 @@ export class SlowHandshakes implements Disposable {
   }
 
   #keep(address: string, attempt: Attempt): void {
-    const giveUp = (): void => attempt.controller.abort(new DOMException('the handshake timed out', 'TimeoutError'))
-    const cancel = this.#clock.timer(networkTimes.slowHandshakeMs, giveUp)
+    // An abandoned socket stays in the other peer's queue and delays the next one, so a repetition waits longer.
+    const limitMs = this.#givenUp.peek(address) ? networkTimes.repeatedHandshakeMs : networkTimes.slowHandshakeMs
+    this.#givenUp.delete(address)
+
+    const cancel = this.#clock.timer(limitMs, () => {
+      this.#givenUp.set(address, true)
+      attempt.controller.abort(new DOMException('the handshake timed out', 'TimeoutError'))
+    })
     const forget = (): void => {
       cancel()
       this.#overdue.delete(address)

@@ -7,7 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { withDeadline } from '../../../base/abort.ts'
 import { backOffMs } from '../../../base/backoff.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { sentenceOf } from '../../../base/errors.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { type StepResult, WakeableWorker } from '../../../base/worker.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -53,6 +53,8 @@ export class Reachability extends WakeableWorker {
    */
   readonly #busy = new Map<PeerId, number>()
   #steppedMs = Number.NEGATIVE_INFINITY
+  /** Until then, only one peer of each network is asked, because a request has timed out. */
+  #sparingUntilMs = Number.NEGATIVE_INFINITY
   #asked = ''
   #verdict: Verdict = 'unknown'
 
@@ -114,14 +116,17 @@ export class Reachability extends WakeableWorker {
     const { clock, canDialBack } = this.#deps
     const answered = this.#answers.size
     const due = [...open].filter(([peer]) => (this.#answers.get(peer)?.dueMs ?? Infinity) <= clock.monotonicMs())
-    const fresh = [...open].filter(([peer]) => !this.#answers.has(peer) && !this.#busy.has(peer) && canDialBack(peer))
+    const fresh = [...open]
+      .filter(([peer]) => !this.#answers.has(peer) && !this.#busy.has(peer) && canDialBack(peer))
+      .filter(([, connection]) => !isOverloaded(connection))
     const seen = new Set([...this.#answers.keys()].map((peer) => networkOf(open.get(peer))))
     const isNew = ([, connection]: [PeerId, Connection]) => {
       const network = networkOf(connection)
       return !seen.has(network) && seen.add(network) !== undefined
     }
     const first = fresh.sort(([, a], [, b]) => nearness(a) - nearness(b)).filter(isNew)
-    const rest = fresh.filter((entry) => !first.includes(entry))
+    const isSparing = clock.monotonicMs() < this.#sparingUntilMs
+    const rest = isSparing ? [] : fresh.filter((entry) => !first.includes(entry))
     const room = (most: number) => Math.max(0, most - answered)
     const chosen = [
       ...first.slice(0, room(networkLimits.dialBackAskedMax + networkLimits.dialBackNetworksMax)),
@@ -140,6 +145,8 @@ export class Reachability extends WakeableWorker {
         worked,
         nowMs,
       } = await withDeadline(clock, networkTimes.dialBackMs, `asking ${peer}`, ask, { signal })
+      if (worked.length === 0 && isOverloaded(connection)) throw new Error('one of the two peers is overloaded')
+
       // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
       const observed = isSameIpv6Network(seen, ipOfAddress(connection.remoteAddr) ?? '') ? 'fe80::' : seen
       const before = this.#answers.get(peer)
@@ -154,6 +161,9 @@ export class Reachability extends WakeableWorker {
     } catch (error) {
       if (signal.aborted) return
       log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
+      if (codeOf(error) === 'TIMED_OUT' && !this.#deps.strangers)
+        this.#sparingUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
+
       const answer = this.#answers.get(peer)
       if (answer) answer.dueMs = clock.monotonicMs() + retryDelayMs(answer.failures + 1)
       else this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
@@ -181,6 +191,11 @@ export class Reachability extends WakeableWorker {
  */
 function retryDelayMs(failures: number): number {
   return backOffMs(failures, { firstMs: networkTimes.reachRetryFirstMs, mostMs: networkTimes.reachRetryMs })
+}
+
+/** With such a round trip, a dial-back times out even at a reachable address. Relays would then add to the load. */
+function isOverloaded({ rtt = 0 }: Connection): boolean {
+  return rtt > networkTimes.pingSlowMs
 }
 
 function nearness({ remoteAddr }: Connection): number {

@@ -130,3 +130,23 @@ test('peers that connect at the same time are handled in one batch after a short
   assert.equal(looks, 2)
   await loop.stop()
 })
+
+test('a dial-back that fails under overload is no verdict, and is repeated only afterwards', async () => {
+  const asked: string[] = []
+  const way = wayTo('203.0.113.5', { observed: '198.51.100.7', isAble: false }, asked)
+  const clock = new VirtualClock()
+  const reachability = setUp([way], clock)
+  const { signal } = new AbortController()
+
+  const asking = reachability.step(signal)
+  way.rtt = 10_000
+  await asking
+  await clock.advance(networkTimes.dialBackBusyMs)
+  await reachability.step(signal)
+  assert.deepEqual([asked.length, reachability.verdict], [1, 'unknown'])
+
+  way.rtt = 10
+  await clock.advance(networkTimes.dialBackBusyMs)
+  await reachability.step(signal)
+  assert.equal(reachability.verdict, 'undialable')
+})
