@@ -199,6 +199,7 @@ test('no machine can publish the head of another, and malformed records do not p
       readsRetention: true,
       isScanning: undefined,
       isFirstScan: undefined,
+      edits: undefined,
       acceptsPushes: undefined,
       grouped: undefined,
       sequence: undefined,
