@@ -23,12 +23,12 @@ test('every flag in the compose file is a flag of `start`', async () => {
 test('what the image copies exists, and every program in docker/ that the network needs is in an image', async () => {
   const copied = [...dockerfile.matchAll(/^COPY (?!--from)(.*) \S+$/gm)].flatMap(([, paths = '']) => paths.split(' '))
   for (const path of copied) await readFile(new URL(path, top)).catch((error) => assert.equal(error.code, 'EISDIR'))
-  const programs = (await readdir(new URL('docker/', top))).filter(
-    (name) => !/^(Dockerfile|compose\.yaml|test|network\.js|rented-hub)$/.test(name),
+  const programs = (await readdir(new URL('docker/', top), { recursive: true })).filter(
+    (name) => !/^(Dockerfile|cluster|(cluster.)?compose\.yaml|test|network\.js|rented-hub.*)$/.test(name),
   )
   assert.deepEqual(
     copied.filter((path) => path.startsWith('docker/')).sort(),
-    programs.map((name) => `docker/${name}`).sort(),
+    programs.map((name) => `docker/${name.replaceAll('\\', '/')}`).sort(),
   )
 })
 

@@ -173,7 +173,7 @@ test('connections survive a short sleep, but not a long one', async () => {
   }
 })
 
-test('gossip reaches only peers with a path of connections, sometimes late or twice', async () => {
+test('gossip reaches only peers with a path of connected subscribers, sometimes late or twice', async () => {
   const { a, b, time, cluster } = await two({ seed: 3 })
   const c = cluster.add()
   await cluster.startAll([c])
@@ -184,13 +184,15 @@ test('gossip reaches only peers with a path of connections, sometimes late or tw
   )
   assert.equal(await portsOf(a).broadcast.publish('news', Buffer.from('too early')), 0)
   await time.until(Promise.all([networkOf(b).connect(addressOf(a)), networkOf(c).connect(addressOf(b))]), 10_000)
+  assert.equal(await portsOf(a).broadcast.publish('news', Buffer.from('not forwarded')), 0)
+  portsOf(b).broadcast.subscribe('news', () => {})
   for (let index = 0; index < 50; index++) await portsOf(a).broadcast.publish('news', Buffer.from(`${index}`))
   await time.run(10_000)
   assert.equal(new Set(heard).size, 50)
   assert.ok(heard.length > 50, 'some come twice')
   assert.notDeepEqual(heard, [...heard].sort(byNumber), 'some overtake others')
   cluster.partition([c])
-  assert.equal(await portsOf(a).broadcast.publish('news', Buffer.from('cut')), 0)
+  assert.equal(await portsOf(a).broadcast.publish('news', Buffer.from('cut')), 1)
 })
 
 function byNumber(a: string, b: string): number {
