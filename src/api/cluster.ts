@@ -10,7 +10,7 @@ import { finding } from './findings.ts'
 import { converted } from './folder-conversion.ts'
 import { endingKeys } from './keys.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { unpinned, zoneWarning } from './pins.ts'
+import { endingUploads, unpinned, zoneWarning } from './pins.ts'
 import {
   count,
   either,
@@ -185,6 +185,7 @@ const left = object({
   unshared: optional(list(finding, 'changes that could not be handed off, and stay on this machine only')),
   unpinned,
   endingKeys,
+  endingUploads,
   keptKeys: optional(list(text(), 'the names of the access keys that another admin has taken over')),
 })
 export type Left = TypeOf<typeof left>

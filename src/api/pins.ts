@@ -128,6 +128,15 @@ export const unpinned = optional(
   object({ blocks: count(), bytes: count() }, 'blockstore data that no pin covers; leaving does not hand it off'),
 )
 
+const endingUpload = object({
+  id: text("S3's upload ID"),
+  bucket: optional(text('absent, like the key, for a folder that is private or not open here')),
+  key: optional(text()),
+  active: flag('a client has used it within the last minute'),
+})
+export type EndingUpload = TypeOf<typeof endingUpload>
+export const endingUploads = optional(list(endingUpload, 'unfinished multipart uploads, which end with the leave'))
+
 export const zoneWarning = optional(text("present if the zone differs from another member's only in case"))
 
 export const preview = object({
@@ -140,6 +149,7 @@ export const preview = object({
   short: count('pins that would be under-replicated'),
   unpinned,
   endingKeys,
+  endingUploads,
   warning: zoneWarning,
   unreached: list(text<PeerId>(), 'members that did not report their pins; the totals may be incomplete'),
 })

@@ -4,7 +4,7 @@
 import * as commands from '../advice/commands.ts'
 import * as contentAdvice from '../advice/content.ts'
 import type { KeepOptions } from '../api/content.ts'
-import type { PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
+import type { EndingUpload, PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
 import { causeOf } from '../content/pins/verdict.ts'
 import { limits } from '../core/limits.ts'
 import { counted, formatSize, formatTime } from '../core/units.ts'
@@ -152,6 +152,8 @@ export function previewText(preview: PreviewInfo): string {
       `  ${counted(short, 'pin')} will have fewer copies than wanted: too few machines would remain to store them`,
     )
   if (preview.endingKeys) lines.push(`  ${endingKeysText(preview)}`)
+  for (const upload of preview.endingUploads ?? [])
+    lines.push(`  ${uploadText(upload)} will end${upload.active ? ', unless it completes while the leave waits' : ''}`)
   if (unreached.length > 0) lines.push(`  there may be more: ${unreached.join(', ')} did not answer`)
   return lines.join('\n')
 }
@@ -162,6 +164,10 @@ export function endingKeysText({ change, endingKeys = [] }: PreviewInfo): string
   const advice = endingKeys.some(({ mayBeKept }) => mayBeKept) ? `; an admin keeps them with '${remedy}'` : ''
 
   return oneLine(`these access keys will stop working: ${names.join(', ')}${advice}`)
+}
+
+export function uploadText({ id, bucket, key }: EndingUpload): string {
+  return oneLine(`the unfinished S3 upload ${bucket === undefined ? id : `of ${bucket}/${key}`}`)
 }
 
 export function unpinnedWarning({ blocks, bytes }: NonNullable<PreviewInfo['unpinned']>): string {

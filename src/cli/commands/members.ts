@@ -9,7 +9,7 @@ import { spanText } from '../../peer/health/problems/problem.ts'
 import { parseRole } from '../../peer/home/parse-role.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { endingKeysText, unpinnedWarning } from '../pin-text.ts'
+import { endingKeysText, unpinnedWarning, uploadText } from '../pin-text.ts'
 import { sayRotated } from './rotation-text.ts'
 
 const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, and '${commands.keyCreate('NAME')}' makes a new one`
@@ -78,6 +78,8 @@ const registerLeave: Register = (parent) =>
       await output.result(left, 'left: the other members now have all the data that this machine stored for them')
 
       for (const line of keyLines(left)) output.say(line)
+      for (const upload of left.endingUploads ?? [])
+        output.say(`warning: ${uploadText(upload)} has ended; its client must start it again`)
       for (const { message } of left.unshared ?? [])
         output.say(`warning: some changes stay on this machine only: ${oneLine(message)}`)
       if (left.unpinned) output.say(unpinnedWarning(left.unpinned))

@@ -53,6 +53,7 @@ export async function uploadPart(call: S3Call): Promise<Reply> {
   const number = partNumberOf(request.query.get('partNumber'))
   const bucket = await call.bucket('write')
   const upload = requestedUpload(call, bucket)
+  using _active = uploads.keepActive(upload)
   const { algorithm } = uploadNotes.decode(upload.note)
   const store = async (pieces: DigestedContent, expectedBytes: number): Promise<UploadPart> => {
     await uploads.requireRoom(expectedBytes)

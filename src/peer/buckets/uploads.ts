@@ -22,6 +22,10 @@ export const uploadLimits = {
   /** An upload that receives no part for this long is abandoned. */
   idleMs: 24 * 3_600_000,
   sweepMs: 3_600_000,
+  /** An upload counts as active for this long after its creation or a part. */
+  activeMs: 60_000,
+  /** How long a leave waits for active uploads. */
+  leaveWaitMs: 10 * 60_000,
 } as const
 
 const refuse = (what: string): Error => new NodeError('HOME_INVALID', `the record of an upload has ${what}`)
@@ -76,6 +80,8 @@ export class Uploads implements Worker {
   readonly #deps: UploadsDeps
   readonly #table: TransactionalTable
   readonly #turns = new TurnsByKey<string>()
+  /** The requests in progress. */
+  readonly #requests = new Set<{ id: string }>()
   #creating = 0
 
   constructor(deps: UploadsDeps) {
@@ -122,7 +128,25 @@ export class Uploads implements Worker {
   }
 
   list(folder: { options: { id: string } }): Upload[] {
-    return this.#all().filter((upload) => upload.folder === folder.options.id && upload.key !== '')
+    return this.multipart().filter((upload) => upload.folder === folder.options.id)
+  }
+
+  /** The uploads of all folders, except the resumable ones. */
+  multipart(): Upload[] {
+    return this.#all().filter((upload) => upload.key !== '')
+  }
+
+  /** Counts the upload as active until the result is disposed of, however long a part takes to arrive. */
+  keepActive({ id }: Upload): Disposable {
+    const request = { id }
+    this.#requests.add(request)
+
+    return { [Symbol.dispose]: () => void this.#requests.delete(request) }
+  }
+
+  isActive({ id, activeMs }: Upload): boolean {
+    const isRecent = Math.abs(this.#nowMs - activeMs) < uploadLimits.activeMs
+    return isRecent || this.#requests.values().some((request) => request.id === id)
   }
 
   /** In the order of their numbers. */
@@ -165,6 +189,7 @@ export class Uploads implements Worker {
   /** The parts do not change while `finish` runs. The upload ends if that succeeds, and stays as it is otherwise. */
   complete<T>(upload: Upload, finish: (parts: UploadPart[]) => Promise<T>): Promise<T> {
     return this.#whileOpen(upload.id, async () => {
+      using _ = this.keepActive(upload)
       const result = await finish(this.parts(upload))
       await this.#discard(upload.id)
       return result

@@ -114,6 +114,8 @@ async function spaceOf(
 export interface LeaveOptions extends LongOptions {
   /** Runs after the checks that can refuse the leave, before anything is handed off. */
   prepare?: ((signal: AbortSignal) => Promise<void>) | undefined
+  /** Runs after the handoff. True if it has waited for writes, which need another handoff. */
+  awaitWrites?: ((signal: AbortSignal) => Promise<boolean>) | undefined
 }
 
 /**
@@ -123,7 +125,7 @@ export interface LeaveOptions extends LongOptions {
 export async function leaveCluster(
   cluster: Leaving,
   clock: Clock,
-  { signal, onProgress, prepare }: LeaveOptions,
+  { signal = new AbortController().signal, onProgress, prepare, awaitWrites }: LeaveOptions,
 ): Promise<void> {
   const { members, ledger } = cluster
   const isStorage = (peer: PeerId) => ledger.roleOf(peer) === 'storage'
@@ -137,9 +139,15 @@ export async function leaveCluster(
   const readers = others.filter(({ peer }) => !isStorage(peer))
   if (!isDone && !isStorage(members.self) && findHeirs(cluster, readers)) parts.push(cluster)
   if (!isDone && vault && findHeirs(vault, others)) parts.push(vault)
-  if (!isDone && others.length > 0) await prepare?.(signal ?? new AbortController().signal)
+
+  const servesOthers = !isDone && others.length > 0
+  if (servesOthers) await prepare?.(signal)
   await members.beginLeave()
-  for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
+
+  do {
+    for (const part of parts) await handOff({ ...part, members }, clock, { signal, onProgress })
+  } while (servesOthers && awaitWrites && (await awaitWrites(signal)))
+
   const isAdmitted = ledger.hasRoles && ledger.roleOf(members.self) !== undefined
   if (isAdmitted && others.length > 0) await ledger.assign(members.self, 'left')
   await abortable(members.finishLeave(), signal)

@@ -250,7 +250,7 @@ export class OnlineLifecycle implements AsyncDisposable {
    * Hands everything off, leaves the cluster, and goes online again alone. Other operations of this class can run
    * during the handoff. Throws NO_MEMBER, NO_HEIR, ROLE_REFUSED.
    */
-  async leave({ signal, onProgress, prepare }: LeaveOptions): Promise<Left> {
+  async leave({ signal, ...steps }: LeaveOptions): Promise<Left> {
     const online = this.need()
     const components = requireMember(online.components)
     const peerId = components.members.self
@@ -267,7 +267,7 @@ export class OnlineLifecycle implements AsyncDisposable {
     const session = this.#session.signal
     session.addEventListener('abort', onClose, { once: true })
     try {
-      await leaveCluster(components, this.#deps.clock, { signal: controller.signal, onProgress, prepare })
+      await leaveCluster(components, this.#deps.clock, { ...steps, signal: controller.signal })
     } finally {
       detach()
       session.removeEventListener('abort', onClose)

@@ -72,7 +72,7 @@ import { peerDisks } from './disks.ts'
 import { attributesOfRef, peerFolders, withPlaces } from './folders/folders.ts'
 import { Operations } from './in-flight.ts'
 import { invitation } from './invited.ts'
-import { leave } from './leaving.ts'
+import { leave, uploadsEnding } from './leaving.ts'
 import { Live, pollersOf } from './live.ts'
 import { peerNames } from './names.ts'
 import { manageOrphans } from './orphans.ts'
@@ -392,7 +392,8 @@ export class LocalPeer implements Peer {
     return this.#operations.run(options, async (signal) => {
       this.mounts.requireNone()
 
-      const deps = { clock: this.#deps.clock, mounts: () => this.mounts, lifecycle: this.#lifecycle, keys: this.keys }
+      const { keys, uploads } = this
+      const deps = { clock: this.#deps.clock, mounts: () => this.mounts, lifecycle: this.#lifecycle, keys, uploads }
       return await leave(deps, { ...options, signal })
     })
   }
@@ -471,7 +472,8 @@ export class LocalPeer implements Peer {
 
         // `unreached` marks a list that may be incomplete.
         const ending = info.change === 'zone' ? [] : acceptPartial(await this.keys.endingWith(info.peerId, { signal }))
-        return { ...info, ...(unpinned && { unpinned }), ...(ending.length > 0 && { endingKeys: ending }) }
+        const uploads = info.change === 'leave' && uploadsEnding(this.uploads, online.folders)
+        return { ...info, ...uploads, ...(unpinned && { unpinned }), ...(ending.length > 0 && { endingKeys: ending }) }
       })
     }
     if (ref === undefined) return await this.#operations.run(options, (signal) => wholeStatus(this.#own, { signal }))
