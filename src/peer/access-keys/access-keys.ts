@@ -195,7 +195,13 @@ export class AccessKeys implements PeerKeys {
       const mayWrite = (folder: string): boolean =>
         !isPrivateId(folder) || ledger.state.folders.get(folder)?.readers.get(maker)?.level === 'write'
       const narrowed = key.folders?.every(mayWrite) === false && { isReadOnly: true, isAppendOnly: false }
-      const { secret: _, ...info } = await this.#add({ ...key, ...narrowed, isKept: true }, signal, secret.text)
+
+      // Record forgotten readers first, or the key would end again when that happens.
+      if (key.handedOverBy) await this.#deps.needFolders().private.step()
+      const handedOverBy = key.handedOverBy?.filter((peer) => !members.isForgotten(peer))
+
+      const terms = { ...key, ...narrowed, isKept: true, handedOverBy }
+      const { secret: _, ...info } = await this.#add(terms, signal, secret.text)
       this.#cache().delete(known.id)
       return { ...info, changed: true }
     })
@@ -376,10 +382,13 @@ export class AccessKeys implements PeerKeys {
   }
 
   #grantOf(known: Known): Grant | Refusal {
-    const { maker } = known
+    const { key, maker } = known
     const { ledger, keys, envelopes, members } = this.#deps.needMember()
     if (members.isForgotten(maker) || members.member(maker)?.state === 'left') return 'makerGone'
     if (ledger.roleOf(members.self) === 'storage') return 'storage'
+
+    // Without roles, the ledger may still list a forgotten machine as a reader.
+    if (key.folders?.some(isPrivateId) && key.handedOverBy?.some((peer) => members.isForgotten(peer))) return 'exposed'
 
     const hasDeparted = (peer: PeerId): boolean =>
       !members.isForgotten(peer) && members.member(peer)?.state !== 'joined'

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { previewText } from '../../../src/cli/pin-text.ts'
+import { readersIn } from '../../../src/network/rights/state.ts'
 import { Home } from '../../../src/peer/home/home.ts'
 import { handOverKey } from '../../../src/peer/node/key-handover.ts'
 import { simulatedCluster } from '../silence/cluster.ts'
@@ -64,3 +65,32 @@ test('a member stays if no admin can take over a key with the same rights', asyn
   await assert.rejects(call(leaver.peer.leave({ keepKeys: true })), { code: 'NO_HEIR', message: /key 'diary'/ })
   assert.equal((await call(leaver.peer.status())).leaving, undefined)
 })
+
+for (const asker of ['reader', 'other'])
+  test(`forgetting a machine that has left ends its kept keys for private folders (asked by: ${asker})`, async (t) => {
+    using machines = await simulatedCluster(4)
+    const { call, run, 0: reader, 1: leaver, 2: other } = machines
+    await call(leaver.peer.folders.create('diary', { private: true }))
+    await call(leaver.peer.folders.grant('diary', reader.sim.peer))
+    await run(10_000)
+    await call(leaver.peer.keys.create('diary', { folders: ['diary'] }))
+
+    t.mock.method(Home.prototype, 'writeChange', async () => {})
+    await call(leaver.peer.leave({ keepKeys: true }))
+    machines.cluster.crash(leaver.sim, { power: true })
+    await run(60_000)
+
+    const formerReaders = () => readersAt(reader).filter((peer) => peer !== reader.sim.peer)
+    await call({ reader, other }[asker].peer.forget(leaver.sim.peer))
+    await run(10_000)
+    assert.deepEqual(await workingAt(machines, reader), [])
+    if (asker === 'reader') assert.deepEqual(formerReaders(), [])
+
+    await call(reader.peer.keys.keep('diary'))
+    assert.deepEqual([await workingAt(machines, reader), formerReaders()], [['diary'], []])
+  })
+
+function readersAt({ online }) {
+  const { state } = online.components.ledger
+  return [...state.folders.keys()].flatMap((folder) => readersIn(state, folder))
+}
