@@ -31,6 +31,8 @@ export function setPinCopies(
     const { pins, ledger, members } = deps.online()!.components
     const chosen = all ? await everyPin(deps, signal) : await pinsNamed(deps, refs, { ...options, signal })
     const lowered = chosen.filter((pin) => pin.copies > copies).length
+    if (lowered > 0 && options.isByKey)
+      throw new NodeError('ACCESS_DENIED', 'an access key cannot lower the copies of a pin; an admin can')
     if (lowered > 0) requireRight(ledger, members.self, 'lowerCopies')
     if (lowered > 0 && !lower) throw unconfirmed(lowered, copies)
 

@@ -16,6 +16,7 @@ test('copies are raised, and lowered only when confirmed; the label, the expiry 
   const { expires } = await call(other.peer.status(cid))
 
   await assert.rejects(call(other.peer.pinSet(undefined, { all: true, copies: 2 })), { code: 'CONFIRMATION_NEEDED' })
+  await assert.rejects(call(other.peer.pinSet(cid, { copies: 2, isByKey: true })), { code: 'ACCESS_DENIED' })
   assert.equal((await call(other.peer.status(single))).copies, 1)
   for (const options of [{}, { copies: 2, all: true }])
     await assert.rejects(call(other.peer.pinSet(cid, options)), { code: 'REQUEST_INVALID' })
