@@ -78,9 +78,11 @@ export function shortText(status: Status): string {
       `no peer is running: start one with '${commands.start()}'`,
     ].join('\n')
   }
+  const isUnmet = status.findings?.some(({ cause }) => cause === 'unmet')
+  const alone = isUnmet ? 'no other machine of its cluster has answered yet' : 'this is the only machine in its cluster'
   const machines =
     members === 1
-      ? 'this is the only machine in its cluster'
+      ? alone
       : `${membersAlive} of ${members} machines ${membersAlive === 1 ? 'is' : 'are'} online${awayText(status)}`
   const given =
     replicas &&
