@@ -47,7 +47,15 @@ export class PrivateFolders extends WakeableWorker implements AsyncDisposable {
       .catch((error: unknown) => log.warn(`a private folder could not be opened: ${sentenceOf(error)}`))
     runWorkers(folders.#scope, deps, [folders, folders.#aliasSweeper()])
     folders.#scope.defer(ledger.onChange(() => folders.wake()))
-    folders.#scope.defer(membership.onChange(({ view }) => view && !ledger.isEmpty && folders.wake()))
+
+    // Forgetting a machine that has left shortens the member list, but does not change the view.
+    let listed = membership.members().length
+    const onMembers = ({ view }: { view: boolean }): void => {
+      const before = listed
+      listed = membership.members().length
+      if ((view || listed < before) && !ledger.isEmpty) folders.wake()
+    }
+    folders.#scope.defer(membership.onChange(onMembers))
     return folders
   }
 

@@ -209,7 +209,7 @@ function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[])
 
 /** Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED. */
 export async function forgetMember(
-  { components, machines, folders, log }: Online,
+  { components, machines, folders }: Online,
   given: string,
   { signal, acceptLoss }: Abortable & { acceptLoss?: boolean | undefined },
 ): Promise<{ peerId: PeerId }> {
@@ -228,11 +228,6 @@ export async function forgetMember(
     )
   if (acceptLoss !== true) await requireMayBeForgotten({ ...components, folders }, peer, { signal })
   await abortable(members.forget(peer), signal)
-
-  // Forgetting a machine that has left does not change the view, so nothing wakes this worker.
-  if (member?.state === 'left')
-    await folders?.private.step().catch(logged(log, 'end the access of a forgotten machine', signal))
-
   return { peerId: peer }
 }
 

@@ -84,7 +84,7 @@ for (const asker of ['reader', 'other'])
     await call({ reader, other }[asker].peer.forget(leaver.sim.peer))
     await run(10_000)
     assert.deepEqual(await workingAt(machines, reader), [])
-    if (asker === 'reader') assert.deepEqual(formerReaders(), [])
+    assert.deepEqual(formerReaders(), [])
 
     await call(reader.peer.keys.keep('diary'))
     assert.deepEqual([await workingAt(machines, reader), formerReaders()], [['diary'], []])
