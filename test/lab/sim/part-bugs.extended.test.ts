@@ -7,7 +7,7 @@ import { recordsStoryOf, runRecords } from '../../../src/lab/sim/records/run.ts'
 import { assertFound } from './seeds.ts'
 
 const recordSeeds = {
-  'ack-before-fsync': 13,
+  'ack-before-fsync': 14,
   'wall-clock-wins': 1,
   'no-overlap': 10,
   'dots-per-key': 57,
