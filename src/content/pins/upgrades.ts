@@ -84,7 +84,7 @@ export class Upgrades extends WakeableWorker {
   /** Throws UPGRADE_NEEDED unless all members support groups. */
   async require(feature: string, options: Abortable = {}): Promise<void> {
     const pending = await this.check(options)
-    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+    if (pending.length > 0) throw this.#refusal(feature, pending)
   }
 
   /** Like `require`, for roles and private folders. */
@@ -158,7 +158,18 @@ export class Upgrades extends WakeableWorker {
     const pending = this.#pendingMembers(level)
       .map(({ peer }) => peer)
       .filter((peer) => levelOf(this.#deps.readableTable?.get(prefix + peer)) < level)
-    if (pending.length > 0) throw new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+    if (pending.length > 0) throw this.#refusal(feature, pending)
+  }
+
+  /** An online member that has never reported its version may only be busy, as after a join. */
+  #refusal(feature: string, pending: readonly PeerId[]): PinsError {
+    const { presence, table } = this.#deps
+    const isUnheard = (peer: PeerId): boolean =>
+      presence.seesPeer(peer) && !this.#answered.has(peer) && levelOf(table.get(prefix + peer)) === 0
+    if (!pending.every(isUnheard)) return new PinsError('UPGRADE_NEEDED', upgradeText(feature, pending))
+
+    const why = `${feature} needs to know each member's version of potluck, and ${pending.join(', ')} did not answer`
+    return new PinsError('UPGRADE_NEEDED', `${why}; try again`)
   }
 
   async step(signal: AbortSignal): Promise<StepResult> {

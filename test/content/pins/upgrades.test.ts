@@ -25,7 +25,10 @@ function besideMember(refusals, level = poolLevel) {
 for (const method of ['require', 'requireRoles'])
   test(`${method} does not take a member that has only just appeared for an earlier release`, async () => {
     await besideMember(3)(method)
-    await assert.rejects(besideMember(Number.POSITIVE_INFINITY)(method), { code: 'UPGRADE_NEEDED' })
+    await assert.rejects(besideMember(Number.POSITIVE_INFINITY)(method), {
+      code: 'UPGRADE_NEEDED',
+      message: /b did not answer/,
+    })
   })
 
 test('no folder is made private beside a member that could not follow', async () => {
