@@ -31,6 +31,19 @@ const ports = { clock: systemClock, random: systemRandom, log: silentLog }
 const online = {}
 let [plain, sealed] = []
 
+/** Stands in for the buckets, and answers whoever gets this far. */
+const served = {
+  answerForwarded: async (bytes) => bytes,
+  uploadHosts: {
+    answerList: async (bytes) => bytes,
+    async answerRelayed(channel) {
+      await channel.read()
+      await channel.write([new Uint8Array(1)])
+      await channel.close()
+    },
+  },
+}
+
 /** Opens the home of a stopped machine without the operations, which would refuse on the sender's side. */
 async function bare(machine) {
   const home = new Home(machine.at('home'))
@@ -41,7 +54,7 @@ async function bare(machine) {
   const config = mergeConfig(local, await readSettings(home))
   const environment = { ...realEnvironment(home, systemRandom), alerts: realAlertPorts({ hasDesktop: false }) }
   return scope.use(
-    await environment.openOnline({ ...deps, environment, store, pieces, readable: store.readable }, config),
+    await environment.openOnline({ ...deps, environment, served, store, pieces, readable: store.readable }, config),
   )
 }
 
@@ -90,6 +103,9 @@ const protocols = {
   'problems/1.0.0': 'below',
   'link-list/1.0.0': 'below',
   'zone-risk/1': 'below',
+  'bucket-writes/1': 'below',
+  'upload-lists/1': 'below',
+  'upload-relay/1': 'below',
   'key-handover/1': 'test/peer/routine/leave-keys.slow.test.ts: only between admins',
   'kit/1': 'test/folders/private/kits.slow.test.ts: needs the key of a kit and no role',
   'forward/1': 'test/peer/node/access/rendezvous.slow.test.ts: needs no role, and leads only to the door of an issuer',
@@ -121,6 +137,20 @@ test('only an admin learns what links show, and no storage machine makes a membe
   assert.deepEqual(await allowed(async (role) => (await ask(role)) !== undefined), members)
 })
 
+test('no storage machine reaches the handlers of forwarded S3 requests', async () => {
+  for (const name of ['bucket-writes', 'upload-lists']) {
+    const send = (role) => call(role, `/potluck/${name}/1`, new Uint8Array(1))
+    assert.deepEqual(await allowed(send), members, name)
+  }
+
+  const relay = async (role) => {
+    const channel = await online[role].host.network.open(idOf('target'), ['/potluck/upload-relay/1'])
+    await channel.write([new Uint8Array(1)])
+    return (await channel.read()) !== undefined
+  }
+  assert.deepEqual(await allowed(relay), members)
+})
+
 const askRecords = async (role, prefix, request) => {
   const { components } = online.target
   const { epoch } = components.circles[prefix === '/potluck/' ? 'readable' : 'vault'].membership.view()
@@ -144,6 +174,8 @@ test('requests about records', async () => {
     fetch: { keys: [] },
     drop: { keys: [] },
     settled: {},
+    watch: { watched: { run: '', revision: 0, prefixes: [''] }, added: [], withinMs: 0 },
+    await: { key },
     status: {},
     adopt: { layout: { lineage: '', number: 0, voters: [voter], previous: null, older: [], policies: [] } },
     elect: { stamp, ballot, next: null },
