@@ -64,8 +64,13 @@ export interface FolderSet extends StoredSet {
    * overrides how many are enough.
    */
   isProvenElsewhere(needed?: number): Promise<boolean>
-  /** Fresh reports on all groups. `isComplete`: they list every block of the state that was current at the call. */
-  survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean }>
+  /**
+   * Fresh reports on all groups. `isComplete`: they list every block of the state that was current at the call.
+   * `isIntact`: no group was missed, and none has missing blocks.
+   */
+  survey(options: Abortable): Promise<{ states: GroupState[]; isComplete: boolean; isIntact: boolean }>
+  /** The latest states whose blocks a writer has put into groups, as far as this machine has heard. */
+  groupedStates(options: Abortable): Promise<CID[]>
   /** Reads the groups' manifests, and gives each block the lowest risk level of any group that lists it. */
   levels(groups: readonly (GroupState & { level: number })[], options: Abortable): Promise<BlockLevels>
   /** Returns the blocks of groups that no holder has proven, and keeps them locally until they are proven. */

@@ -24,7 +24,7 @@ import { infoOfSet } from './groups/set-info.ts'
 import { isWaitingWorthIt, pollInitialStatus, targetsHaveRoom } from './initial-status.ts'
 import { pinTimes } from './limits.ts'
 import type { CoordinatorReport } from './messages.ts'
-import { countOnlyHere } from './only-here.ts'
+import { countOnlyHere, type OnlyHereOptions } from './only-here.ts'
 import { openParts, type Parts } from './parts.ts'
 import {
   decodePinOf,
@@ -479,7 +479,7 @@ export class Pins implements AsyncDisposable {
   }
 
   /** Audits the other holders of every local copy, and counts the pins and folders that none of them proves. */
-  countOnlyHere(options: Abortable): Promise<number> {
+  countOnlyHere(options: OnlyHereOptions): Promise<number> {
     return countOnlyHere(this.#parts, options)
   }
 

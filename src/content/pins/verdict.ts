@@ -66,6 +66,14 @@ export function isMoving({ report, isBehind }: Pick<GroupState, 'report' | 'isBe
   return isBehind === true || report?.holders.some(({ state }) => state === 'fetching' || state === 'asked') === true
 }
 
+/** True if no member but `self` has proven a copy yet, and that may be because the content is new. */
+export function isAwaitingCopy(state: Pick<GroupState, 'report' | 'isBehind'>, self: PeerId): boolean {
+  if (holdersOf(state).some((peer) => peer !== self)) return false
+
+  const isPlaced = Boolean(state.report?.holders.length || state.report?.cause)
+  return !isPlaced || isMoving(state)
+}
+
 /** True if all copies of the group are in one zone, and a copy in another zone is being made. */
 function awaitsZone(state: GroupState, zoneOf: ZoneOf): boolean {
   const zones = new Set([...holdersOf(state), ...(state.report?.absent ?? [])].map(zoneOf))

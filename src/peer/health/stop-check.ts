@@ -1,9 +1,10 @@
 // `stop --check`: whether this member can stop without making anything unavailable. What cannot be verified now is a
-// reason not to stop.
+// reason not to stop. It waits briefly for the copies of recent writes.
+
 import * as commands from '../../advice/commands.ts'
 import type { StopCheck } from '../../api/peer.ts'
 import type { RiskFinding, RiskReport } from '../../api/risk.ts'
-import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { RecordsObstacle } from '../../content/records/absence.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -11,11 +12,13 @@ import { counted } from '../../core/units.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
+import { newPatience, noPatience, type Patience } from './risk/patience.ts'
 
 type Reason = StopCheck['reasons'][number]
 type Circle = Pick<Components, 'records' | 'pins'>
-type Cluster = { components: Components; names: MachineNames }
-type Risk = (options: Abortable) => Promise<RiskReport>
+type Cluster = { components: Components; names: MachineNames; clock: Clock }
+type Waiting = { patience: Patience; signal: AbortSignal }
+type Risk = (options: Waiting) => Promise<RiskReport>
 
 export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSignal): Promise<StopCheck> {
   const { components } = cluster
@@ -29,7 +32,12 @@ export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSigna
     signal.throwIfAborted()
     return [{ kind: 'unchecked', message: `the check is incomplete: ${sentenceOf(error)}`, peers: [] }]
   }
-  const ofContent = await contentReasons(circles, risk, signal).catch(unchecked)
+  const hasCompany = members
+    .members()
+    .some(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
+  const patience = hasCompany ? newPatience(cluster.clock, signal) : noPatience
+
+  const ofContent = await contentReasons(circles, risk, { patience, signal }).catch(unchecked)
   // The content may take minutes, so the quorums come last.
   const ofRecords = await recordReasons(cluster, circles, signal).catch(unchecked)
 
@@ -88,13 +96,13 @@ const atRisk: Partial<Record<RiskFinding['kind'], string>> = {
   blockstore: 'unpinned blocks',
 }
 
-async function contentReasons(circles: readonly Circle[], risk: Risk, signal: AbortSignal): Promise<Reason[]> {
-  const { findings } = await risk({ signal })
+async function contentReasons(circles: readonly Circle[], risk: Risk, waiting: Waiting): Promise<Reason[]> {
+  const { findings } = await risk(waiting)
   const reasons = findings.flatMap((finding) => reasonOf(finding) ?? [])
   if (reasons.length > 0) return reasons
 
   let count = 0
-  for (const { pins } of circles) count += await pins.countOnlyHere({ signal })
+  for (const { pins } of circles) count += await pins.countOnlyHere(waiting)
   if (count === 0) return []
 
   const message = `no other member could prove a copy of ${counted(count, 'pin or folder', 'pins or folders')} now`

@@ -498,8 +498,8 @@ export class LocalPeer implements Peer {
   readonly stopCheck: Peer['stopCheck'] = (options = {}) =>
     this.#operations.run(options, (signal) =>
       checkStop(
-        { components: this.#needMember(), names: this.machineNames },
-        (options) => this.overview.risk(undefined, options),
+        { components: this.#needMember(), names: this.machineNames, clock: this.#deps.clock },
+        (options) => this.overview.report({ machine: undefined, zone: undefined, ...options }),
         signal,
       ),
     )

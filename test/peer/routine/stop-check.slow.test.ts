@@ -1,6 +1,7 @@
 // Whether a member may stop, on whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { client } from '../buckets/buckets.ts'
 import { contentOf, simulatedCluster, textOf } from '../silence/cluster.ts'
 
 async function kindsAt({ call }, { peer }) {
@@ -31,6 +32,33 @@ test('a rolling restart that follows the check keeps everything available', asyn
     cids.push((await call(next.peer.add(contentOf(`text ${at}`)))).cid)
 
     await cluster.startAll([machine.sim])
+  }
+})
+
+test('the check passes while clients keep writing through every member', async () => {
+  using machines = await simulatedCluster(6)
+  const { call, run } = machines
+  await call(machines[0].peer.folders.create('data'))
+  await run(5_000)
+
+  let writes = 0
+  const write = async () => {
+    const id = `write ${writes++}`
+    const machine = machines[writes % machines.length]
+    const { peer } = machine
+    await call(Promise.all([client(machine, 'data').put(id, id), peer.add(contentOf(id)), peer.names.set('hot', id)]))
+    await run(200)
+  }
+  while (writes < 12) await write()
+
+  for (const { peer } of machines) {
+    let isRunning = true
+    const checking = peer.stopCheck().finally(() => {
+      isRunning = false
+    })
+    while (isRunning) await write()
+
+    assert.deepEqual((await checking).reasons, [])
   }
 })
 

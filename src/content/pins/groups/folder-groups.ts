@@ -156,10 +156,18 @@ export class FolderGroups extends LiveSet implements FolderSet {
     for (const id of this.#folder.ids) this.follow(id)
     const isListed = await this.refresh(options)
     const states = await this.states(options)
-    return {
-      states,
-      isComplete: isListed && wasCovered && !this.mayHaveShrunk && !states.some(({ pin }) => pin?.group.missing),
-    }
+    const isIntact = isListed && !states.some(({ pin }) => pin?.group.missing)
+
+    return { states, isIntact, isComplete: isIntact && wasCovered && !this.mayHaveShrunk }
+  }
+
+  async groupedStates(options: Abortable): Promise<CID[]> {
+    const pins = [...this.records.values()].filter(({ group }) => group.subject)
+    const [newest] = pins.sort((a, b) => (b.label?.atMs ?? 0) - (a.label?.atMs ?? 0))
+    const states = this.covered && !this.mayHaveShrunk ? [this.covered] : []
+    if (newest) states.push(await this.stateOf(CID.parse(newest.group.subject!), [], options))
+
+    return states
   }
 
   async levels(all: readonly (GroupState & { level: number })[], { signal }: Abortable): Promise<BlockLevels> {

@@ -1,20 +1,24 @@
 // Collects evidence for the risk report from the other members: which of them store each record, and what the
 // coordinators know about the copies. decide.ts evaluates it.
 
-import type { Abortable } from '../../../base/abort.ts'
 import { isGroup, isWanted, type Pin, pinOf } from '../../../content/pins/pin.ts'
 import type { Pool } from '../../../content/pins/pool.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
+import { isAwaitingCopy } from '../../../content/pins/verdict.ts'
 import type { Records } from '../../../content/records/records.ts'
 import type { Found, RecordCopy } from '../../../content/records/types.ts'
 import { acceptPartial, pagesBelow } from '../../../core/inconclusive.ts'
 import type { PeerId } from '../../../core/peer.ts'
+import { exposureOfRecord } from './decide.ts'
 import { type Exposure, exposureOfCopies, levels, type Scenario } from './exposure.ts'
+import { noPatience, type Patience } from './patience.ts'
 
 export interface Check extends Scenario {
   self: PeerId
   silent: Set<PeerId>
   isMember(peer: PeerId): boolean
+  /** Set if the check waits for copies that are on their way. */
+  patience?: Patience | undefined
   signal: AbortSignal
 }
 
@@ -29,8 +33,25 @@ export async function* recordsBelow(records: Records, prefix: string, check: Che
   for await (const read of pagesBelow(records, prefix, { r: 'one', withCopies: true, signal: check.signal })) {
     const page = acceptPartial(read)
     for (const peer of page.unreached) check.silent.add(peer)
-    for (const found of page.entries) yield { ...found, copies: page.copies?.get(found.key) ?? [] }
+
+    for (const found of page.entries) {
+      const listed = { ...found, copies: page.copies?.get(found.key) ?? [] }
+      if (check.patience && !isCopied(listed, check)) await check.patience(() => relist(records, listed, check))
+      yield listed
+    }
   }
+}
+
+function isCopied({ copies }: ListedRecord, check: Check): boolean {
+  return exposureOfRecord(copies, check).level === levels.proven
+}
+
+/** Updates the copies of a record. True if another member has it now. */
+async function relist(records: Records, listed: ListedRecord, check: Check): Promise<boolean> {
+  const read = await records.list(listed.key, { r: 'one', withCopies: true, limit: 1, signal: check.signal })
+  listed.copies = acceptPartial(read).copies?.get(listed.key) ?? listed.copies
+
+  return isCopied(listed, check)
 }
 
 /** The pin or group that a record describes; undefined if it is in the trash or no longer wanted. */
@@ -40,12 +61,23 @@ export function wantedPin(record: Found): Pin | undefined {
 }
 
 /** The coordinators' reports on groups or whole pins, by key. */
-export function statesOf(
-  groups: Pool['groups'],
+export async function statesOf(
+  groups: Pick<Pool['groups'], 'states'>,
   known: Iterable<readonly [key: string, pin: Pin | undefined]>,
-  options: Abortable,
+  { patience = noPatience, self, signal }: Check,
 ): Promise<GroupState[]> {
-  return groups.states(new Map(Array.from(known, ([key, pin]) => [key, isGroup(pin) ? pin : undefined])), options)
+  const awaited = new Map(Array.from(known, ([key, pin]) => [key, isGroup(pin) ? pin : undefined]))
+  const states = new Map<string, GroupState>()
+
+  await patience(async () => {
+    for (const state of await groups.states(awaited, { signal })) {
+      states.set(state.key, state)
+      if (state.pin?.group?.blocks === 0 || !isAwaitingCopy(state, self)) awaited.delete(state.key)
+    }
+    return awaited.size === 0
+  })
+
+  return [...states.values()]
 }
 
 /**

@@ -1,5 +1,6 @@
 // What one folder would lose with a machine or zone: the files and versions with a block that no surviving machine has
 // proven. The folder is walked only if its groups are incomplete or not all proven.
+
 import type { CID } from 'multiformats/cid'
 import type { Obstacle, RiskFinding } from '../../../api/risk.ts'
 import { Breaks } from '../../../base/breaks.ts'
@@ -8,14 +9,19 @@ import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { Seen } from '../../../content/files/read/dag.ts'
 import { linksOf } from '../../../content/files/unixfs/links.ts'
 import type { GroupState } from '../../../content/pins/verdict.ts'
+import { isAwaitingCopy } from '../../../content/pins/verdict.ts'
 import { codecs, impliedBytes } from '../../../core/block.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { keptIn } from '../../../folders/map/contents.ts'
+import { includes } from '../../../folders/map/join.ts'
+import type { State } from '../../../folders/map/types.ts'
 import type { OpenFolder } from '../../../folders/open/open-folder.ts'
+import { readState } from '../../../folders/state/state.ts'
 import type { Remainder } from '../../operations/barrier.ts'
 import { findingOf, RiskTally } from './decide.ts'
 import { type Check, exposureOfState, isOnlyThisMachine } from './evidence.ts'
 import { distinct, type Exposure, type Level, levelOfWrite, levels, worstOf } from './exposure.ts'
+import type { Patience } from './patience.ts'
 
 export interface FolderCheck extends Check {
   clock: Clock
@@ -40,7 +46,10 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   // Read the state before the groups, so that the groups cover at least this state.
   const { cid, state } = folder.state
   if (folder.replication.pushes.awaitsCheckpoint) await folder.replication.requestCheckpoint(check)
-  const { states, isComplete } = await folder.replication.set.survey(check)
+  const { states, isComplete } =
+    cid && check.patience
+      ? await surveyPatiently(folder, state, check, check.patience)
+      : await folder.replication.set.survey(check)
   const involved = folder.options.isView ? [] : [check.self]
   const groups = states.map((one): Judged => ({ ...one, ...exposureOfState(one, check, { involved }) }))
   const all = worstOf(groups)
@@ -66,6 +75,35 @@ export async function contentRisk(folder: OpenFolder, check: FolderCheck): Promi
   // deletions, or files of a state that has not been merged here.
   const isProven = all.level === levels.proven && levelOf(cid) === levels.proven
   return isProven || found.length > 0 ? found : [findingOf('changes', 'unknown', { obstacles })]
+}
+
+/** Waits until the groups have a state or a later one, and until each of them has been proven once since then. */
+async function surveyPatiently(
+  folder: OpenFolder,
+  state: State,
+  check: Check,
+  patience: Patience,
+): Promise<{ states: GroupState[]; isComplete: boolean }> {
+  const { set } = folder.replication
+  await set.load(check)
+
+  const isGrouped = await patience(async () => {
+    for (const root of await set.groupedStates(check))
+      if (includes(await readState(folder.state.reader, root, check), state)) return true
+    return false
+  })
+
+  const survey = await set.survey(check)
+  const states = new Map(survey.states.map((one) => [one.key, one]))
+  const isAwaited = (one: GroupState | undefined): boolean =>
+    one !== undefined && one.pin?.group.blocks !== 0 && isAwaitingCopy(one, check.self)
+
+  await patience(async () => {
+    for (const fresh of await set.states(check)) if (isAwaited(states.get(fresh.key))) states.set(fresh.key, fresh)
+    return !states.values().some(isAwaited)
+  })
+
+  return { states: [...states.values()], isComplete: survey.isComplete || (isGrouped && survey.isIntact) }
 }
 
 /** Returns a function that gives a block's risk level: the level of the safest group that lists the block. */

@@ -11,4 +11,8 @@ export const riskLimits = {
   folderMs: 120_000,
   /** The timeout for the report of another machine in the zone. */
   remoteMs: 150_000,
+  /** How long `stop --check` waits for a copy that is on its way: several rounds of grouping and proving. */
+  patienceMs: 30_000,
+  /** Its pause between two looks. A busy group is proven only until its next append, which may follow in a second. */
+  pollMs: 300,
 } as const

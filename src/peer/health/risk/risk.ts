@@ -32,6 +32,7 @@ import { type Exposure, levels, worstOf } from './exposure.ts'
 import { contentRisk, type FolderCheck, scanRisk } from './folder-risk.ts'
 import { riskLimits } from './limits.ts'
 import { withListed } from './listed.ts'
+import type { Patience } from './patience.ts'
 import { remoteRisk } from './remote.ts'
 import { subjectOf } from './subject.ts'
 
@@ -64,6 +65,7 @@ export interface RiskQuestion {
    * itself.
    */
   isOwnPart?: boolean
+  patience?: Patience | undefined
   clock: Clock
   signal: AbortSignal
 }
@@ -71,7 +73,7 @@ export interface RiskQuestion {
 /** Throws NO_MEMBER, and REF_NOT_FOUND for an unknown machine. */
 export async function riskReport(
   online: Online,
-  { machine, zone: asked, mounts, safety, copies, store, isOwnPart = false, clock, signal }: RiskQuestion,
+  { machine, zone: asked, mounts, safety, copies, store, isOwnPart = false, patience, clock, signal }: RiskQuestion,
 ): Promise<RiskReport> {
   const components = requireMember(online.components)
   const { members, ledger, pins } = components
@@ -84,6 +86,7 @@ export async function riskReport(
   const isCutOff = !hasMetNobody(components) && others.every(({ liveness }) => liveness === 'dead')
   const check: FolderCheck = {
     ...{ targets, self, clock, signal, silent: new Set<PeerId>(), isZone: zone !== undefined },
+    patience,
     offline: isCutOff ? others.map(({ peer }) => peer) : undefined,
     isMember: (peer) => (members.member(peer)?.state ?? 'left') !== 'left',
     // Ask the vault about a storage machine. `pins` covers only plain content, and would report that machine as having
@@ -170,6 +173,8 @@ async function nameRisk(
 }
 
 async function pinRisk(components: Components, records: RiskTally, check: Check): Promise<Section> {
+  // An add that begins during the listing may have its root here before it has a record.
+  const rootsBefore = new Set(check.patience && Array.from(components.roots.list(), pinKey))
   const known = new Set<string>()
   const wanted: { pin: Pin; keys: string[]; record: Exposure }[] = []
   for await (const found of recordsBelow(components.records, pinPrefix, check)) {
@@ -193,7 +198,10 @@ async function pinRisk(components: Components, records: RiskTally, check: Check)
   const local = check.targets.has(check.self)
     ? [...components.roots.list()].filter((cid) => !known.has(pinKey(cid)))
     : []
-  for (const cid of local) pins.add(exposureOfRecord([], check), cid.toString())
+  for (const cid of local) {
+    const isNew = check.patience !== undefined && !rootsBefore.has(pinKey(cid))
+    if (!isNew) pins.add(exposureOfRecord([], check), cid.toString())
+  }
   return { checked: wanted.length + local.length, findings: pins.findings }
 }
 

@@ -69,21 +69,22 @@ export class Overview implements PeerOverview, Worker {
     return operations.run(options, async (signal) => {
       if (machine !== undefined && !zoneNamed(needOnline(), machine))
         await learnMachines(needOnline(), [machine], { clock, signal })
-      return await this.#risk({ machine, zone: options.zone, signal })
+      return await this.report({ machine, zone: options.zone, signal })
     })
   }
 
   /** Answers another machine that asks whether the loss of a zone would lose data. */
   isExposed(zone: string, options: Abortable): Promise<boolean> {
     return this.#deps.operations.run(options, async (signal) => {
-      const { findings, self } = await this.#risk({ machine: undefined, zone, isOwnPart: true, signal })
+      const { findings, self } = await this.report({ machine: undefined, zone, isOwnPart: true, signal })
       // If this machine does not consider itself in the zone, it has not scanned its disks, and cannot rule out a loss.
       // Findings about readers are ignored, because the asking machine knows the readers itself.
       return !self || findings.some(({ kind, severity }) => severity !== 'access' && kind !== 'soleReader')
     })
   }
 
-  #risk(question: Omit<RiskQuestion, 'copies' | 'store' | 'clock' | 'mounts' | 'safety'>): Promise<RiskReport> {
+  /** The risk report for a caller that is already running as an operation. */
+  report(question: Omit<RiskQuestion, 'copies' | 'store' | 'clock' | 'mounts' | 'safety'>): Promise<RiskReport> {
     const { clock, config, needOnline, store } = this.#deps
     return riskReport(needOnline(), {
       ...question,
