@@ -269,7 +269,8 @@ export class QuorumCoordinator {
     let isEnough = false
     try {
       const running = call.run()
-      if (issued.known.size === 0) issued.answer.then(() => this.#announce(key, missing, call)).catch(noAnswer)
+      if (issued.known.size === 0 && !asked.isQuiet)
+        issued.answer.then(() => this.#announce(key, missing, call)).catch(noAnswer)
       isEnough = await running
       // The write fails if its issuer cannot store it, however many other owners have.
       await abortable(issued.answer, asked.signal)
@@ -302,7 +303,7 @@ export class QuorumCoordinator {
       asked.signal?.throwIfAborted()
       const missing = owners.includes(peer) ? [] : owners
       if (peer === membership.self && missing.length === 0) return await this.#issueAsOwner(write)
-      const request = { type: 'issue', write: write.bytes, missing } as const
+      const request = { type: 'issue', write: write.bytes, missing, isQuiet: asked.isQuiet } as const
       try {
         const options = { signal: asked.signal, timeoutMs: recordTimes.issueMs }
         const answer = this.#checked(write.key, await peers.ask(peer, request, options))

@@ -106,8 +106,8 @@ export function isLayoutRequest(request: Request): request is LayoutRequest {
 const request = maps('request', 'type', {
   /** Return the record of a key. An incomplete store refuses a `strict` request. */
   get: { key, strict: flag, isSearch: maybe(flag) },
-  /** Give a signed write its dot and store it. */
-  issue: { write, missing },
+  /** Give a signed write its dot and store it. Unless `isQuiet`, gossip it to its watchers. */
+  issue: { write, missing, isQuiet: maybe(flag) },
   /**
    * Store these records. `tells`: answer with the merged set where it differs from the one sent. `known`: store only
    * keys that the receiver already has, because the sender was away so long that its other keys may have been removed.

@@ -28,6 +28,8 @@ export interface Asked {
    * every owner that is online.
    */
   among?: 'voters' | 'awake'
+  /** See `PutOptions`. */
+  isQuiet?: boolean | undefined
   signal?: AbortSignal | undefined
 }
 

@@ -168,10 +168,9 @@ export async function openRecords(deps: RecordsDeps, options: RecordsOptions): P
     batchedPuts: new BatchedPuts(peers),
     ticker: new Ticker(clock),
   }
-  const issuing = { ...serving, onIssued: () => {} }
   const coordinator = new QuorumCoordinator({
     ...components,
-    issueHere: (write, onDecided) => issueHere(issuing, write, [], onDecided),
+    issueHere: (write, onDecided) => issueHere(serving, write, [], onDecided),
     announce: (key, recipients) => gossip?.announce(key, recipients),
   })
   const hints = new HintDelivery(components)
@@ -513,7 +512,7 @@ export class Records implements AsyncDisposable {
     }
     const strictly = () => strict.write(request, { level, isStrict: true, signal }, options)
     const plainly = async () => {
-      const asked: Asked = { level, isStrict: false, signal }
+      const asked: Asked = { level, isStrict: false, isQuiet: options.isQuiet, signal }
       const seen = request.context ?? versionOf(await coordinator.present(key, asked))
       return await coordinator.write(await request.sign(seen), asked)
     }

@@ -166,8 +166,12 @@ export async function act(
         isNew: deps.coverage.isNew,
       }
     }
-    case 'issue':
-      return await issueHere(deps, decodeWrite(request.write), request.missing)
+    case 'issue': {
+      const write = decodeWrite(request.write)
+      const answer = await issueHere(deps, write, request.missing)
+      if (!request.isQuiet) deps.onIssued(write.key)
+      return answer
+    }
     case 'put':
       return await putHere(deps, request, copies)
     case 'prepare':
@@ -243,7 +247,6 @@ export async function issueHere(
     throw new RecordsError('RECORD_INVALID', `this peer does not own '${write.key}'`)
   if (!isOwner) requireStay(deps)
   const stored = await deps.replica.issue(write, missing, onDecided)
-  deps.onIssued(write.key)
   return { type: 'record', set: stored.bytes, isOwner, isPartial: false, isNew: deps.coverage.isNew }
 }
 

@@ -66,6 +66,8 @@ export interface RemoveOptions extends Abortable {
   context?: string
   /** Compare and set: write only if this is the present version (`none`: only if there is no value). Strict. */
   ifVersion?: string
+  /** Tell only the owners. For a plain write that readers must find, but that has no news for a watcher. */
+  isQuiet?: boolean | undefined
   /** A strict write throws NAME_NOT_FOUND if the key has no value. */
   mustExist?: boolean
   /** May be called when a strict write can no longer be undone, while it is still being copied to the replicas. */

@@ -1,6 +1,7 @@
 // Publishes this machine's head for a folder: which state it has, and what its disk lacks. A head that would only
 // repeat a state that other machines have is withheld until somebody lists the heads, the members change, the folder
 // stops changing, or `checkpointMs` has passed.
+
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Activity } from '../../base/activity.ts'
@@ -18,6 +19,7 @@ import type { Pushes } from '../replication/pushes.ts'
 import type { SharedState } from '../state/state.ts'
 import { editsIn } from '../state/writers.ts'
 import type { FolderDisk } from '../types.ts'
+import { committedHeadIntervalMs, isCrowd } from './crowd.ts'
 
 interface Deps {
   log: Log
@@ -65,6 +67,8 @@ export class HeadPublisher extends WakeableWorker {
   #withheldSinceMs: number | undefined
   /** The fields of the last head, apart from its states. */
   #publishedFacts = ''
+  /** The value of `state.authored` at the last head. */
+  #publishedAuthored = 0
   readonly #stops: (() => void)[]
 
   constructor(deps: Deps, folder: Folder) {
@@ -165,8 +169,8 @@ export class HeadPublisher extends WakeableWorker {
     this.#noted = now
     // Poll more often while the disk is busy. Each step of the disk's workers wakes this worker, but writes and scans
     // also make progress between steps.
-    const isQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
-    const pollMs = isQuiet ? folderLimits.rootMs : folderLimits.echoMs
+    const isDiskQuiet = on.state === 'watching' && !on.isWriting && !this.#folder.needsDailyHead
+    const pollMs = isDiskQuiet ? folderLimits.rootMs : folderLimits.echoMs
     // Reveal nothing to a cluster that does not know the folder.
     if (root && now !== this.#published && this.#folder.isKnown) {
       const waitMs = isUrgent ? 0 : this.#waitMs(replica.grouped ?? root, facts === this.#publishedFacts)
@@ -174,7 +178,11 @@ export class HeadPublisher extends WakeableWorker {
       const machine = writerPrefix(this.#deps.machine())
       const atMs = Math.max(0, Math.round(clock.nowMs()))
       const head = { root, machine, atMs, files, bytes, why, trouble, edits: editsIn(state.state.vector), ...replica }
-      await records.publishHead(options.id, { peer: membership.self, ...head }, { signal })
+      const { authored } = state
+      const isQuiet = facts === this.#publishedFacts && this.#isEcho(head)
+      await records.publishHead(options.id, { peer: membership.self, ...head }, { signal, isQuiet })
+
+      this.#publishedAuthored = authored
       this.#published = now
       this.#publishedFacts = facts
       this.#publishedGrouped = replica.grouped
@@ -184,6 +192,19 @@ export class HeadPublisher extends WakeableWorker {
     this.#waitingSinceMs = this.#withheldSinceMs = undefined
     const isUnpublished = now !== this.#published && root !== undefined
     return whileActive(isUnpublished ? folderLimits.echoMs : pollMs, { unless: isUnpublished })
+  }
+
+  /**
+   * True if no watcher needs the head: its state came from machines that are still there to announce it, and nobody
+   * waits for this machine's copy. The readers of a private folder do wait for each other's `grouped`.
+   */
+  #isEcho({ keeps, grouped }: Pick<Head, 'keeps' | 'grouped'>): boolean {
+    const { others, state } = this.#folder
+    if (!isCrowd(others.length) || keeps !== 'nothing' || grouped !== undefined) return false
+    if (state.authored !== this.#publishedAuthored) return false
+
+    const isAnnounced = others.some(({ root }) => root.equals(state.cid))
+    return isAnnounced || others.every(({ peer }) => this.#deps.membership.member(peer)?.liveness === 'alive')
   }
 
   /**
@@ -198,7 +219,8 @@ export class HeadPublisher extends WakeableWorker {
     if (others.some((head) => head.root.equals(root))) this.#publishedRoot = root
     const isKnown = root.equals(this.#publishedRoot) || (mayWithhold && replication.pushes.delaysHead)
     const nowMs = this.#deps.clock.monotonicMs()
-    if (!isKnown) return this.#folder.state.isCommitted ? this.#publishedAtMs + folderLimits.committedHeadMs - nowMs : 0
+    if (!isKnown)
+      return this.#folder.state.isCommitted ? this.#publishedAtMs + committedHeadIntervalMs(others.length) - nowMs : 0
     if (mayWithhold && hasSameFacts) {
       this.#waitingSinceMs = undefined
       this.#withheldSinceMs ??= nowMs

@@ -7,6 +7,7 @@ import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { loggedUnlessAborted } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
+import type { Random } from '../../base/random.ts'
 import { type StepResult, WakeableWorker, whileActive } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import { acceptPartial, Inconclusive } from '../../core/inconclusive.ts'
@@ -22,12 +23,14 @@ import type { FolderRecords, Head } from '../registry/records.ts'
 import type { SharedState } from '../state/state.ts'
 import type { Writers } from '../state/writers.ts'
 import type { Retention } from '../versions/retention.ts'
+import { isCrowd, listingIntervalMs } from './crowd.ts'
 import { EarlierStates } from './earlier-states.ts'
 
 interface Deps {
   records: FolderRecords
   membership: Membership
   clock: Clock
+  random: Random
   log: Log
 }
 
@@ -42,6 +45,7 @@ interface Folder {
   readonly replication: { readonly set: Pick<FolderSet, 'heldStates'> }
   readonly access: 'write' | 'read' | 'none'
   readonly isPrivate: boolean
+  readonly mayLag: boolean
 }
 
 /** The heads to merge, with `root` set to the state to merge: in a private folder, the last one added to the groups. */
@@ -91,7 +95,9 @@ export class HeadSubscriber extends WakeableWorker {
   #isAskDue = false
   /** True once `Writers.confirm` was called, which requires a listing by the worker itself. */
   #isConfirmed = false
+  /** When the worker last read any heads, and when it last listed them all. */
   #askedAtMs = Number.NEGATIVE_INFINITY
+  #listedAtMs = Number.NEGATIVE_INFINITY
   /**
    * The membership event count before the last listing that reached all online members. The notification of a head can
    * have been missed only if the count has changed since.
@@ -301,38 +307,70 @@ export class HeadSubscriber extends WakeableWorker {
     return kept instanceof Inconclusive || kept.length > 0
   }
 
+  /** False while a machine seems to be behind. A notification may have been missed, so polls are more frequent. */
+  get #isCalm(): boolean {
+    const { arrival, others, state } = this.#folder
+    if (this.#failure || (!arrival.isComplete && this.#formerDueMs.size > 0)) return false
+
+    const isInStep = ({ root, files, acceptsPushes }: Head): boolean =>
+      files === 0 && (acceptsPushes !== undefined || `${root}` === state.root)
+    return others.every((head) => head.keeps === 'nothing' || isInStep(head))
+  }
+
+  #duePoll(): 'listing' | 'sample' | undefined {
+    const { activity, others, mayLag } = this.#folder
+    const nowMs = this.#deps.clock.monotonicMs()
+    const sinceMs = nowMs - this.#askedAtMs
+    if (this.#isAskDue) return 'listing'
+    if (!this.#isCalm) return sinceMs >= folderLimits.retryMs ? 'listing' : undefined
+
+    const mayHaveMissed = !activity || activity.parentEvents !== this.#listedEvents
+    if (!mayHaveMissed || sinceMs < folderLimits.headsEveryMs) return undefined
+
+    const hasListedLately = nowMs - this.#listedAtMs < listingIntervalMs(others.length)
+    return mayLag && isCrowd(others.length) && hasListedLately ? 'sample' : 'listing'
+  }
+
+  /** Reads the head of a random machine. If this one has missed a state, that one has probably merged it. */
+  async #sample(signal: AbortSignal): Promise<void> {
+    const { records, random, clock } = this.#deps
+    const { others } = this.#folder
+    const { peer } = others[Math.floor(random.unit() * others.length)]!
+    this.#askedAtMs = clock.monotonicMs()
+
+    for (const id of this.#ids) {
+      const head = await records.head(id, peer, { signal })
+      if (head) this.recordHead(peer, head)
+    }
+  }
+
+  /** Lists all heads, and returns the members that did not answer. */
+  async #list(signal: AbortSignal): Promise<Set<PeerId>> {
+    const events = this.#folder.activity?.parentEvents
+    this.#isAskDue = false
+
+    // Wake this worker only after the listing has succeeded. A step that woke its own worker and then failed would be
+    // repeated without a pause.
+    let hasReceivedHead = false
+    const onHead = (): void => {
+      hasReceivedHead = true
+    }
+    const unreached = new Set<PeerId>()
+    await this.refresh(signal, onHead, unreached)
+
+    if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
+    if (hasReceivedHead) this.wake()
+    this.#askedAtMs = this.#deps.clock.monotonicMs()
+    this.#listedAtMs = this.#askedAtMs
+    return unreached
+  }
+
   async #joinAll(signal: AbortSignal): Promise<StepResult> {
     const { clock, log } = this.#deps
-    // A notification may have been missed, so poll more often while a machine seems to be behind.
-    const isCalm = () =>
-      !this.#failure &&
-      (this.#folder.arrival.isComplete || this.#formerDueMs.size === 0) &&
-      this.#folder.others.every(
-        ({ root, files, keeps, acceptsPushes }) =>
-          keeps === 'nothing' ||
-          (files === 0 && (acceptsPushes !== undefined || `${root}` === this.#folder.state.root)),
-      )
-    let unreached: Set<PeerId> | undefined
-    const events = this.#folder.activity?.parentEvents
-    const sinceMs = clock.monotonicMs() - this.#askedAtMs
-    const mayHaveMissed = events === undefined || events !== this.#listedEvents
-    if (
-      this.#isAskDue ||
-      (isCalm() ? mayHaveMissed && sinceMs >= folderLimits.headsEveryMs : sinceMs >= folderLimits.retryMs)
-    ) {
-      this.#isAskDue = false
-      // Wake this worker only after the listing has succeeded. A step that woke its own worker and then failed would be
-      // repeated without a pause.
-      let hasReceivedHead = false
-      const onHead = (): void => {
-        hasReceivedHead = true
-      }
-      unreached = new Set()
-      await this.refresh(signal, onHead, unreached)
-      if (unreached.values().every((peer) => this.#isAway(peer))) this.#listedEvents = events
-      if (hasReceivedHead) this.wake()
-      this.#askedAtMs = clock.monotonicMs()
-    }
+    const poll = this.#duePoll()
+    if (poll === 'sample') await this.#sample(signal)
+    const unreached = poll === 'listing' ? await this.#list(signal) : undefined
+
     this.#failure = undefined
     for (const head of this.#headsInOrder()) {
       const { peer, root, machine } = head
@@ -359,7 +397,7 @@ export class HeadSubscriber extends WakeableWorker {
     if (this.#failure) return { next: 'later', delayMs: folderLimits.retryMs, idleMs: times.idlePollMs }
     const askInMs = this.#askedAtMs + folderLimits.headsEveryMs - clock.monotonicMs()
     const calmMs = askInMs > 0 ? askInMs : folderLimits.headsEveryMs
-    return whileActive(isCalm() ? calmMs : folderLimits.retryMs, { unless: !this.#earlier.areMerged })
+    return whileActive(this.#isCalm ? calmMs : folderLimits.retryMs, { unless: !this.#earlier.areMerged })
   }
 
   /**

@@ -324,6 +324,11 @@ export class FolderRecords {
     })
   }
 
+  /** One machine's latest head, as far as the members that answer know it. */
+  async head(id: string, peer: PeerId, options: Abortable): Promise<Head | undefined> {
+    return headsIn(acceptPartial(await this.#records.get(`${headPrefix}${id}/${peer}`, options)))[0]
+  }
+
   /** True if the machine is known to have removed its head. */
   async hasClosed(id: string, peer: PeerId, options: Abortable = {}): Promise<boolean> {
     const found = await this.#records.get(`${headPrefix}${id}/${peer}`, options)
@@ -331,7 +336,7 @@ export class FolderRecords {
   }
 
   /** Publishes a head. Returns the heads of earlier runs that it has replaced. */
-  async publishHead(id: string, head: Head, options: Abortable = {}): Promise<Head[]> {
+  async publishHead(id: string, head: Head, options: Abortable & { isQuiet?: boolean } = {}): Promise<Head[]> {
     const key = `${headPrefix}${id}/${head.peer}`
     const put = async (context: string | undefined) => {
       const written = await this.#records.put(key, encodeHead(head), {

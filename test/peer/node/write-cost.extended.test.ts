@@ -1,17 +1,19 @@
 // A write involves its owners and not the whole cluster. Whole peers in virtual time, without the DHT.
-// S3 writes through every member do not meet this bound: see docs/reference/performance.md.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { client } from '../buckets/buckets.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 const pauseMs = 50
-const writes = 96
+/** Each member that takes S3 writes merges the bucket once in 30 s, so a series of objects lasts that long. */
+const writesOf = (kind) => (kind === 'object' ? 480 : 96)
 const aftermathMs = 10_000
 
 const kinds = {
   name: ({ peer }, id) => peer.names.set(id, 'value', { w: 'quorum' }),
   'watched name': ({ peer }, id) => peer.names.set(`feed/${id}`, 'value', { w: 'quorum' }),
   add: ({ peer }, id) => peer.add(contentOf(id.padEnd(4_096)), { wait: 3 }),
+  object: (machine, id) => client(machine, 'data').put(id, id.padEnd(4_096)),
 }
 
 /** For each kind, the messages that one write adds to those of the resting cluster. Members take turns. */
@@ -21,6 +23,7 @@ async function messagesWith(size) {
   let messages = 0
   for (const { sim } of machines) sim.machine.tap = () => messages++
 
+  await machines.call(machines[0].peer.folders.create('data'))
   machines[0].online.components.records.watch('name/feed/', () => {})
 
   const costs = {}
@@ -28,6 +31,7 @@ async function messagesWith(size) {
     for (const [at, machine] of machines.entries()) await machines.call(write(machine, `first-${at}`))
     await machines.run(2 * aftermathMs)
 
+    const writes = writesOf(kind)
     const startMs = time.nowMs
     messages = 0
     for (let at = 0; at < writes; at++) {
@@ -44,7 +48,7 @@ async function messagesWith(size) {
   return costs
 }
 
-test('the messages of a name or an add do not double between 6 and 48 members', async (t) => {
+test('the messages of one write do not double between 6 and 48 members', async (t) => {
   const few = await messagesWith(6)
   const many = await messagesWith(48)
   t.diagnostic(JSON.stringify({ few, many }))
