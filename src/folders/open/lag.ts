@@ -16,7 +16,7 @@ export const lagTimes = {
   /** A series ends after this pause. It is shorter than the wait after which a machine groups another's state. */
   quietMs: 4_000,
   /** During a series, workers run at multiples of this in wall time, so that all members merge the same state. */
-  periodMs: 30_000,
+  periodMs: 120_000,
   /** How long a read that needs no majority waits for the forwarded writes. */
   mergeMs: 5_000,
 } as const

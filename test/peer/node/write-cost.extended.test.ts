@@ -5,7 +5,7 @@ import { client } from '../buckets/buckets.ts'
 import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 
 const pauseMs = 50
-/** Each member that takes S3 writes merges the bucket once in 30 s, so a series of objects lasts that long. */
+/** Each member that takes S3 writes merges the bucket after a series, which is therefore longer: half a minute. */
 const writesOf = (kind) => (kind === 'object' ? 480 : 96)
 const aftermathMs = 10_000
 
