@@ -38,6 +38,8 @@ import { announcedAddresses } from './reach/announced-addresses.ts'
 interface Identity {
   protocols: string[]
   addresses: Multiaddr[]
+  /** The last result of `#dialable`. Many workers list the connected peers, and parsing their addresses is slow. */
+  dialable?: { remoteAddr: Multiaddr; addresses: string[] }
 }
 
 interface PeerEvent {
@@ -327,9 +329,15 @@ export class Libp2pNetwork implements Network {
   // The addresses at which a connected peer can be dialed. An inbound connection's remote address is left out: the peer
   // does not listen on that port.
   #dialable(peer: PeerId, { remoteAddr, direction }: Pick<Connection, 'remoteAddr' | 'direction'>): string[] {
-    const told = reachableFrom(remoteAddr, this.#identified.get(peer)?.addresses ?? [])
+    const identity = this.#identified.get(peer)
+    if (identity?.dialable?.remoteAddr === remoteAddr) return [...identity.dialable.addresses]
+
+    const told = reachableFrom(remoteAddr, identity?.addresses ?? [])
     const all = direction === 'inbound' ? told : [remoteAddr, ...told]
-    return [...new Set(all.map(bareAddress))].slice(0, limits.addressesPerPeerMax)
+    const addresses = [...new Set(all.map(bareAddress))].slice(0, limits.addressesPerPeerMax)
+
+    if (identity) identity.dialable = { remoteAddr, addresses }
+    return [...addresses]
   }
 
   #onIdentify({ peerId: id, protocols, listenAddrs, signedPeerRecord }: IdentifyResult): void {
