@@ -31,7 +31,7 @@ import type { Kad } from '../libp2p/internals.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 import { libp2pPeerId, plainPeerId } from '../peer-id.ts'
 import type { LookupPath } from './lookup-path.ts'
-import { addProviderMessage, findNodeMessage, providerEntry } from './messages.ts'
+import { addProviderMessage, findNodeMessage, pingMessage, providerEntry } from './messages.ts'
 import { forget } from './routing-table.ts'
 import { type DhtValuesDeps, requestValue, sendValue, storedValue, storeValue, type ValueNetwork } from './values.ts'
 
@@ -44,6 +44,8 @@ export interface Lookup extends Abortable {
 export interface DhtNetwork extends ValueNetwork {
   kad: Kad
 }
+
+export const privateDhtProtocol = '/potluck/kad/1.0.0'
 
 const rawCodec = 0x55
 const closestMax = 20
@@ -137,7 +139,7 @@ export class Libp2pDht implements Dht {
 
   /**
    * Announces this peer to a server as a provider of the keys. Resolves when the server has processed them. Each batch
-   * ends with a FIND_NODE, whose response acknowledges the batch and keeps us from sending faster than the server
+   * ends with a request whose response acknowledges the batch and keeps us from sending faster than the server
    * writes. Takes keys from `dhtKeys`. Rejects like `Network.open`, or with STREAM_BROKEN.
    */
   async addProviders(server: PeerInfo, multihashes: Uint8Array[], options: Abortable = {}): Promise<void> {
@@ -269,12 +271,15 @@ export class Libp2pDht implements Dht {
       for (let at = 0; at < multihashes.length; at += networkLimits.dhtBatchKeys) {
         const batch = multihashes.slice(at, at + networkLimits.dhtBatchKeys)
         const messages = batch.map((multihash) => addProviderMessage(multihash, entry))
+        // The answer to a FIND_NODE lists up to 20 servers, and costs more than a small batch.
+        const last = protocol === privateDhtProtocol ? pingMessage() : findNodeMessage(batch[0]!)
+
         await withDeadline(
           this.#clock,
           times.stallMs,
           `announcing to ${server.peer}`,
           async (signal) => {
-            await channel.write([...messages, findNodeMessage(batch[0]!)], { signal })
+            await channel.write([...messages, last], { signal })
             if (!(await answers.frame(networkLimits.dhtMessageBytesMax, { signal })))
               throw new NetError(
                 'STREAM_BROKEN',

@@ -6,7 +6,7 @@ import { bytesField, firstField, varintField } from '../../../base/protobuf.ts'
 const message = { type: 1, key: 2, record: 3, providers: 9 } as const
 const peer = { id: 1, addresses: 2 } as const
 const record = { key: 1, value: 2, received: 5 } as const
-const types = { putValue: 0, getValue: 1, addProvider: 2, findNode: 4 } as const
+const types = { putValue: 0, getValue: 1, addProvider: 2, findNode: 4, ping: 5 } as const
 
 /** Encodes this peer's reusable entry for ADD_PROVIDER. `peerId` is a multihash; `addresses` are binary multiaddrs. */
 export function providerEntry(peerId: Uint8Array, addresses: Uint8Array[]): Uint8Array {
@@ -22,6 +22,11 @@ export function addProviderMessage(key: Uint8Array, entry: Uint8Array): Uint8Arr
 /** A length-prefixed FIND_NODE. The server responds after it has processed all earlier messages on the stream. */
 export function findNodeMessage(key: Uint8Array): Uint8Array {
   return frameOf(head(types.findNode, key))
+}
+
+/** A length-prefixed PING, which the server echoes in its turn. The specification lets a server refuse it. */
+export function pingMessage(): Uint8Array {
+  return frameOf(varintField(message.type, types.ping))
 }
 
 /** A length-prefixed PUT_VALUE. A server that stores the record echoes the message. */

@@ -14,7 +14,7 @@ import { limits } from '../../../core/limits.ts'
 import type { Signer } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { DialOrder } from '../connections/dial-order.ts'
-import type { DhtNetwork } from '../dht/dht.ts'
+import { type DhtNetwork, privateDhtProtocol } from '../dht/dht.ts'
 import { acceptAllMultihashes } from '../dht/provider-keys.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
@@ -235,7 +235,7 @@ const localKad = { ...anyKad, clientMode: false, peerInfoMapper: passthroughMapp
 const privateKads: KadInit[] = [
   {
     ...localKad,
-    protocol: '/potluck/kad/1.0.0',
+    protocol: privateDhtProtocol,
     datastorePrefix: '/dht',
     disjointPaths: 1,
     alpha: networkLimits.dhtQuestionsMax,
