@@ -143,7 +143,7 @@ function warningsOf({ members, silent }: SiteFacts): ZoneWarning[] {
           'unreported',
           [one],
           `${one.name} has not reported which content lacks an off-site copy, so this list may be incomplete`,
-          'if it runs an earlier release, update it',
+          'it may be busy or starting; if this lasts, check whether it needs an update',
         ),
       ),
   ]
