@@ -11,6 +11,9 @@ const crowdLimits = {
   committedHeadMsEach: 125,
   /** It must stay below `lagTimes.quietMs`, or the others would take the series of commits for ended. */
   committedHeadMostMs: 3_000,
+  /** The time that one member's fetch of the latest state takes at its author, with some slack. */
+  mergeMsEach: 150,
+  mergesMostMs: 5_000,
 } as const
 
 export function isCrowd(others: number): boolean {
@@ -20,6 +23,14 @@ export function isCrowd(others: number): boolean {
 /** How often a machine that stores nothing of the folder lists all heads, in case a notification was missed. */
 export function listingIntervalMs(others: number): number {
   return folderLimits.headsEveryMs * Math.max(1, Math.ceil(others / crowdLimits.listersMax))
+}
+
+/**
+ * The time over which members spread their merges after a series of commits. If all fetched at once, the author would
+ * answer late, and each would then search the DHT and ask every other member.
+ */
+export function mergeWindowMs(others: number): number {
+  return Math.min(others * crowdLimits.mergeMsEach, crowdLimits.mergesMostMs)
 }
 
 /** The minimum interval between the heads of successive commits. */

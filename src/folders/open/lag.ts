@@ -1,6 +1,7 @@
 // Lets a member that forwards its writes to a bucket (commits/preference.ts) fall behind during a series of commits.
 // Otherwise every member behind a load balancer would merge each head, read each new manifest and publish a head in
 // turn. S3 reads do not depend on that, since they read the register. Any other use of the folder ends the lag.
+
 import { abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
@@ -8,14 +9,15 @@ import type { Log } from '../../base/log.ts'
 import type { Worker } from '../../base/worker.ts'
 import type { FolderSet } from '../../content/pins/folder-set.ts'
 import type { PeerId } from '../../core/peer.ts'
+import { isCrowd, mergeWindowMs } from '../heads/crowd.ts'
 import type { Head } from '../registry/records.ts'
 import type { SharedState } from '../state/state.ts'
 import { editsIn } from '../state/writers.ts'
 
 export const lagTimes = {
-  /** A series ends after this pause. It is shorter than the wait after which a machine groups another's state. */
+  /** A series ends after this pause. */
   quietMs: 4_000,
-  /** During a series, workers run at multiples of this in wall time, so that all members merge the same state. */
+  /** During a series, workers run at multiples of this in wall time, each member after its own offset. */
   periodMs: 120_000,
   /** How long a read that needs no majority waits for the forwarded writes. */
   mergeMs: 5_000,
@@ -28,22 +30,30 @@ interface Forwarded {
   merge: (signal: AbortSignal) => Promise<unknown>
 }
 
+interface Folder {
+  readonly self: PeerId
+  readonly state: SharedState
+  readonly others: readonly Head[]
+}
+
 export class Lag implements Disposable {
   readonly #deps: { clock: Clock; log: Log }
-  readonly #state: SharedState
+  readonly #folder: Folder
   readonly #wakes: (() => void)[] = []
   readonly #stopListening: () => void
   #forwarded: Forwarded | undefined
   #merging: Promise<unknown> | undefined
   #untilMs = Number.NEGATIVE_INFINITY
+  /** This member's place in the `mergeWindowMs`. */
+  #offsetMs = 0
   /** The value of `state.authored` when the groups last covered a state. */
   #grouped = 0
 
-  constructor(deps: { clock: Clock; log: Log }, state: SharedState, set: Pick<FolderSet, 'onCovered'>) {
+  constructor(deps: { clock: Clock; log: Log }, folder: Folder, set: Pick<FolderSet, 'onCovered'>) {
     this.#deps = deps
-    this.#state = state
+    this.#folder = folder
     this.#stopListening = set.onCovered(() => {
-      this.#grouped = state.authored
+      this.#grouped = folder.state.authored
     })
   }
 
@@ -60,7 +70,7 @@ export class Lag implements Disposable {
   noteHead({ peer, root, edits = Number.POSITIVE_INFINITY }: Head): void {
     if (!this.#forwarded) return
 
-    if (edits > editsIn(this.#state.state.vector) && !this.#state.remote.has(root)) this.#resume()
+    if (edits > editsIn(this.#folder.state.state.vector) && !this.#folder.state.remote.has(root)) this.#resume()
     else if (peer === this.#forwarded.peer) this.#extend()
   }
 
@@ -97,9 +107,9 @@ export class Lag implements Disposable {
         worker.onWork?.(wake)
       },
       step: (signal) => {
-        const period = Math.floor(clock.nowMs() / lagTimes.periodMs)
+        const period = Math.floor((clock.nowMs() - this.#offsetMs) / lagTimes.periodMs)
         const delayMs = this.#untilMs - clock.monotonicMs()
-        const hasOwnChanges = this.#state.authored > this.#grouped
+        const hasOwnChanges = this.#folder.state.authored > this.#grouped
         const isLagging = delayMs > 0 && !hasOwnChanges
         const isDue = !isLagging || period !== (lastPeriod ?? period)
 
@@ -110,7 +120,11 @@ export class Lag implements Disposable {
   }
 
   #extend(): void {
-    this.#untilMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs
+    const { others, self } = this.#folder
+    const rank = others.filter(({ peer }) => peer < self).length
+
+    this.#offsetMs = isCrowd(others.length) ? (mergeWindowMs(others.length) * rank) / others.length : 0
+    this.#untilMs = this.#deps.clock.monotonicMs() + lagTimes.quietMs + this.#offsetMs
   }
 
   #resume(): void {

@@ -129,7 +129,7 @@ export class OpenFolder implements AsyncDisposable {
     this.state.onChange(() => this.activity?.note())
     this.#subscriber = new HeadSubscriber(deps, this, parts.heads, this.#ids)
     this.replication = this.#scope.use(new FolderReplication(this, deps))
-    this.lag = this.#scope.use(new Lag(deps, this.state, this.replication.set))
+    this.lag = this.#scope.use(new Lag(deps, this, this.replication.set))
     this.kept = this.#scope.use(new SnapshotParts(deps, this))
     this.#publisher = this.#scope.use(new HeadPublisher(deps, this))
   }

@@ -2,6 +2,7 @@
 // member to which they are forwarded.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Gossip } from '../../../src/content/records/gossip.ts'
 import { Committer } from '../../../src/folders/commits/committer.ts'
 import { commitLimits } from '../../../src/folders/commits/limits.ts'
 import { SimulatedConnection } from '../../../src/lab/sim/fabric.ts'
@@ -76,8 +77,28 @@ test('the messages of a write stay few as more members take writes', async (t) =
   t.diagnostic(JSON.stringify({ few, many }))
 
   // Each further member hears of the heads, and merges at the end of the series.
-  assert.ok(few.messages < 60 && many.messages < 80)
+  assert.ok(few.messages < 60 && many.messages < 1.5 * few.messages)
   assert.ok(many.bytes < 120_000)
+})
+
+test('among many members only the author announces a state, and all get it even if that is lost', async (t) => {
+  using machines = await open(8)
+  const { buckets, call, run } = machines
+  const folders = machines.map(({ online }) => online.folders.get('data'))
+  const { mock } = t.mock.method(Gossip.prototype, 'announce')
+
+  await call(buckets[0].put('heard', 'text'))
+  await run(30_000)
+  const announced = mock.calls.map(({ arguments: [key] }) => key).filter((key) => key.startsWith('folder-head/'))
+  assert.deepEqual([...new Set(announced.map((key) => key.split('/')[2]))], [machines[0].sim.peer])
+
+  await call(folders[1].refresh(new AbortController().signal))
+  assert.deepEqual([...new Set(folders[1].others.map(({ root }) => `${root}`))], [folders[0].state.root])
+
+  mock.mockImplementation(() => {})
+  await call(buckets[0].put('unheard', 'text'))
+  await run(200_000)
+  for (const { state } of folders) assert.equal(state.root, folders[0].state.root)
 })
 
 test('a forwarded write is read at once through any member, and by other means through its own', async (t) => {

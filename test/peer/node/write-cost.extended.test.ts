@@ -7,7 +7,7 @@ import { contentOf, simulatedCluster } from '../silence/cluster.ts'
 const pauseMs = 50
 /** Each member that takes S3 writes merges the bucket after a series, which is therefore longer: half a minute. */
 const writesOf = (kind) => (kind === 'object' ? 480 : 96)
-const aftermathMs = 10_000
+const aftermathMs = 15_000
 
 const kinds = {
   name: ({ peer }, id) => peer.names.set(id, 'value', { w: 'quorum' }),
@@ -29,7 +29,7 @@ async function messagesWith(size) {
   const costs = {}
   for (const [kind, write] of Object.entries(kinds)) {
     for (const [at, machine] of machines.entries()) await machines.call(write(machine, `first-${at}`))
-    await machines.run(2 * aftermathMs)
+    await machines.run(aftermathMs + 5_000)
 
     const writes = writesOf(kind)
     const startMs = time.nowMs
