@@ -14,10 +14,11 @@ import { message, row } from '../../core/shapes.ts'
 import { ringOf, viewOf } from '../placement/ring.ts'
 import type { AntiEntropyWorker } from './anti-entropy.ts'
 import { invalid } from './errors.ts'
+import type { Formation } from './formation.ts'
 import { strictTimes } from './limits.ts'
 import type { RecordsClient } from './peers.ts'
 import { type Rings, ring } from './rings.ts'
-import { coverageRow } from './rows.ts'
+import { coverageRow, firstRecordsRow } from './rows.ts'
 import { copies, voterId } from './strict/layout.ts'
 import type { LayoutStore } from './strict/layout-store.ts'
 import { electorateOf, recordOwners, recordOwnersIn } from './strict/voting.ts'
@@ -30,6 +31,7 @@ interface CoverageDeps {
   clusterTable: Table
   rings: Rings
   layouts: LayoutStore
+  formation: Formation
 }
 
 export class PartitionCoverage {
@@ -56,6 +58,17 @@ export class PartitionCoverage {
     return this.#base === undefined
   }
 
+  /** True while a machine that was invited has not compared its records with any established member. */
+  get isEmpty(): boolean {
+    const { formation, clusterTable } = this.#deps
+
+    return this.isNew && formation.expected > 1 && !clusterTable.get(firstRecordsRow)
+  }
+
+  async markReceived(): Promise<void> {
+    await this.#deps.clusterTable.write([{ put: firstRecordsRow, value: Uint8Array.of(1) }])
+  }
+
   /** True if a member was forgotten since this store last caught up, so that its copies may not be replaced yet. */
   get hasLostMember(): boolean {
     return this.#base?.view.members.some(({ peer }) => !this.#deps.membership.member(peer)) === true
@@ -66,6 +79,8 @@ export class PartitionCoverage {
    * counts only among at most `copies` voters, where a single absent member would otherwise keep it waiting.
    */
   get hasAll(): boolean {
+    if (this.isEmpty) return false
+
     const { epoch, view, copies } = this.#deps.rings
     const base = this.#base
     const rings = [epoch, copies, base?.view.epoch, base?.copies].join()
@@ -166,6 +181,15 @@ export class CatchUpWorker extends WakeableWorker {
     return stores ? holdersOf(membership).filter((peer) => peer !== membership.self) : []
   }
 
+  async #compareFirst(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { coverage, peers, antiEntropy } = this.#deps
+    if (!coverage.isEmpty) return void (await antiEntropy.compareWith(peer, signal))
+
+    const { isNew } = expect(await peers.ask(peer, { type: 'fetch', keys: [] }, { signal }), 'records')
+    await antiEntropy.compareWith(peer, signal)
+    if (!isNew) await coverage.markReceived()
+  }
+
   async step(signal: AbortSignal): Promise<StepResult> {
     const { membership, rings, layouts, coverage, peers, antiEntropy, log } = this.#deps
     if (coverage.isCurrent || layouts.lacksCluster || !rings.stays)
@@ -177,7 +201,7 @@ export class CatchUpWorker extends WakeableWorker {
     for (const peer of sources) {
       if (membership.member(peer)?.liveness === 'dead') continue
       try {
-        if (!heard.has(peer)) await antiEntropy.compareWith(peer, signal)
+        if (!heard.has(peer) || coverage.isEmpty) await this.#compareFirst(peer, signal)
         heard.add(peer)
         if (!expect(await peers.ask(peer, { type: 'settled' }, { signal }), 'done').isDone) continue
         // Do not count a member with a lower `copies` setting as done: it compares only some of the partitions that

@@ -104,7 +104,7 @@ async function openStorage(opening: Scope, deps: RecordsDeps, { copies, isInvite
   )
   opening.defer(() => layouts.close())
   await readiness.compared(undefined)
-  const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts })
+  const coverage = new PartitionCoverage({ membership, clusterTable, rings, layouts, formation })
   if (layouts.isUpgrade && rings.earlier.length === 0) await coverage.markCurrent()
   const registers = new Registers({ membership, table, layouts, replica, rings, coverage, verifier })
   const watchers = new Watchers({ log, rules })

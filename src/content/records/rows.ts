@@ -26,9 +26,10 @@ export const countRow = 'm/count'
 export const ringsRow = 'm/rings'
 export const lastMetRow = 'm/presence'
 export const completeRow = 'm/filled'
-/** These three are in the table that is cleared when the peer joins another cluster. */
+/** These are in the table that is cleared when the peer joins another cluster. */
 export const layoutRow = 'records/layout'
 export const coverageRow = 'records/coverage'
+export const firstRecordsRow = 'records/first-received'
 export const membersMetRow = 'records/members-met'
 
 export function rowOf(kind: RowKind, partition: number, key: string): string {

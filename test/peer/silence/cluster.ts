@@ -40,6 +40,13 @@ export async function simulatedCluster(size, settings = () => ({})) {
     freeze(...indexes) {
       for (const at of indexes) cluster.sleep(machines[at].sim)
     },
+    /** Starts a further machine, without waiting for it to meet the others. */
+    async join() {
+      const machine = { sim: cluster.add({ capacity: 100e9 }) }
+      machines.push(machine)
+      await cluster.time.until(cluster.start(machine.sim), 60_000)
+      return machine
+    },
     async thaw() {
       cluster.healAll()
       await cluster.time.run(60_000)

@@ -1,6 +1,7 @@
 // What members do before they have met their cluster, and what they tell a load balancer.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { AntiEntropyWorker } from '../../../src/content/records/anti-entropy.ts'
 import { contentOf, simulatedCluster, textOf } from './cluster.ts'
 import { simulatedServers } from './servers.ts'
 
@@ -133,4 +134,27 @@ test('a machine that is always on is ready while the others sleep', async () => 
   await machines.run(60_000)
 
   assert.deepEqual(machines[0].peer.ready(), { ready: true })
+})
+
+test('a new member of a small cluster relies on its replica only once it has received the records', async (t) => {
+  using machines = await simulatedCluster(2)
+  const { call, run, cluster } = machines
+  await call(machines[0].peer.names.set('name', 'value', { w: 'all' }))
+  machines.freeze(1)
+
+  const { mock } = t.mock.method(AntiEntropyWorker.prototype, 'compareWith', () => Promise.reject(new Error('slow')))
+  const joiner = await machines.join()
+  await run(5_000, () => joiner.online.components.members.members().length === 3)
+  machines.freeze(0)
+  await assert.rejects(call(joiner.peer.names.get('name')), { code: 'QUORUM_UNAVAILABLE' })
+
+  mock.restore()
+  cluster.wake(machines[0].sim)
+  await run(120_000)
+  machines.freeze(0)
+  await call(cluster.stop(joiner.sim))
+  await call(cluster.start(joiner.sim))
+
+  const names = await call(Array.fromAsync(joiner.peer.names.list(''), ({ name }) => name))
+  assert.deepEqual(names, ['name'])
 })
