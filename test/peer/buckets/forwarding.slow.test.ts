@@ -2,6 +2,7 @@
 // member to which they are forwarded.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Upgrades } from '../../../src/content/pins/upgrades.ts'
 import { Gossip } from '../../../src/content/records/gossip.ts'
 import { Committer } from '../../../src/folders/commits/committer.ts'
 import { commitLimits } from '../../../src/folders/commits/limits.ts'
@@ -162,6 +163,23 @@ for (const [failure, cause] of Object.entries(failures))
     assert.deepEqual(committers(), [1])
     assert.equal((await machines.versionsOf('key')).length, 3)
   })
+
+test('a member that fails before it has reported its version does not stop the bucket', async (t) => {
+  using machines = await open()
+  const { buckets, call, run, cluster } = machines
+  const { upgrades } = machines[0].online.components.pins.pool
+  const { mock } = t.mock.method(Upgrades.prototype, 'step', async () => ({ next: 'later', delayMs: 1_000 }))
+
+  const { sim } = await machines.join()
+  await run(5_000, () => upgrades.pending().length > 0)
+  cluster.crash(sim, { power: true })
+  mock.restore()
+  await run(30_000)
+  assert.deepEqual(upgrades.pending(), [sim.peer])
+
+  for (const [at, bucket] of buckets.entries()) await call(bucket.put('key', `${at}`))
+  assert.equal(await call(textOf(machines[0].peer.cat('data/key'))), '3')
+})
 
 test('a member through which all writes come takes over', async (t) => {
   using machines = await open()
