@@ -16,7 +16,7 @@ import type { Liveness } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { AwakeTime } from './awake-time.ts'
 import type { DetectorAction, DetectorEvent } from './detector-events.ts'
-import { LagEstimate } from './lag.ts'
+import { JoinLag, LagEstimate } from './lag.ts'
 import { memberLimits, memberTimes } from './limits.ts'
 import { neighboursOf } from './mesh.ts'
 import type { Opinion } from './messages.ts'
@@ -34,6 +34,8 @@ interface Watched {
   accusers: Set<PeerId>
   suspicion: Suspicion | undefined
   heardMs: number
+  /** When it was last declared dead. */
+  diedMs: number
   /** How late the member answers. */
   lag: LagEstimate
   /** True if a probe has failed at once since the member was last heard, which slowness does not explain. */
@@ -59,6 +61,7 @@ export class Detector {
   readonly #rounds: ProbeOrder
   readonly #time: AwakeTime
   readonly #watched = new Map<PeerId, Watched>()
+  readonly #joinLag = new JoinLag()
   readonly #suspects = new Set<PeerId>()
   readonly #dead = new Set<PeerId>()
   /** A cache; undefined when it must be recomputed. */
@@ -140,7 +143,7 @@ export class Detector {
       const probe = this.#probes.get(event.probe)
       if (probe) this.#takeResult(event, probe)
     } else if (event.kind === 'roster') this.#onRoster(event.peers, event.incarnation)
-    else if (event.kind === 'member') this.#onMember(event.peer, event.incarnation)
+    else if (event.kind === 'member') this.#onClaim(event.peer, event.incarnation)
     else if (event.kind === 'opinion') this.#onOpinion(event.opinion)
     else if (event.kind === 'heard') this.#onHeard(event.peer, event.tookMs)
     else if (event.kind === 'lost') this.#onLost(event.peer)
@@ -211,10 +214,14 @@ export class Detector {
     this.#health = Math.min(Math.max(this.#health + by, 0), memberLimits.healthWorst)
   }
 
-  /** The lag that may explain a member's silence: this peer's or the member's. */
+  /** The lag that may explain a member's silence: this peer's, the member's, or that of a mass join. */
   #lagOf(watched: Watched | undefined): number {
     if (!watched || watched.isRefusing) return 0
-    return Math.max(this.lagMs(this.#clockMs), watched.lag.excessMs(this.#clockMs))
+    return Math.max(
+      this.lagMs(this.#clockMs),
+      watched.lag.excessMs(this.#clockMs),
+      this.#joinLag.excessMs(this.#clockMs),
+    )
   }
 
   /** How long a phase of a probe lasts, given its length between healthy members. */
@@ -315,6 +322,12 @@ export class Detector {
     for (const [peer, known] of peers) this.#onMember(peer, known)
   }
 
+  #onClaim(peer: PeerId, incarnation: number | undefined): void {
+    if (incarnation !== undefined && !this.#watched.has(peer)) this.#joinLag.noteJoin(this.#clockMs)
+
+    this.#onMember(peer, incarnation)
+  }
+
   #onMember(peer: PeerId, incarnation: number | undefined): void {
     const watched = this.#watched.get(peer)
     if (incarnation === undefined) this.#unwatch(peer)
@@ -341,6 +354,7 @@ export class Detector {
       accusers: new Set(),
       suspicion: undefined,
       heardMs: Number.NEGATIVE_INFINITY,
+      diedMs: Number.NEGATIVE_INFINITY,
       lag: new LagEstimate(memberTimes.probeDirectMs),
       isRefusing: false,
     })
@@ -427,6 +441,11 @@ export class Detector {
   }
 
   #setLiveness(peer: PeerId, watched: Watched, liveness: Liveness): void {
+    const isRevived = watched.liveness === 'dead' && liveness === 'alive'
+    const wasOnlySlow = !watched.isRefusing && this.#nowMs - watched.diedMs < memberTimes.falseAlarmWithinMs
+    if (isRevived && wasOnlySlow) watched.lag.assume(memberTimes.assumedLagMs, this.#clockMs)
+    if (liveness === 'dead') watched.diedMs = this.#nowMs
+
     this.#suspects.delete(peer)
     if (this.#dead.delete(peer) !== (liveness === 'dead')) this.#neighbours = undefined
     if (liveness === 'suspect') this.#suspects.add(peer)

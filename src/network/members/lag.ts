@@ -1,7 +1,7 @@
 // Estimates how far a process is behind, from delays of its timers or answers. A single incident, such as a pause or a
 // cut link, says nothing about what follows and is ignored. Repeated delays raise the estimate at once, and it then
 // decays. The caller supplies all clock readings.
-import { memberTimes } from './limits.ts'
+import { memberLimits, memberTimes } from './limits.ts'
 
 /** A delay counts as at most this many times the one before it, so that one long pause among short ones weighs little. */
 const growthMax = 4
@@ -10,6 +10,7 @@ export class LagEstimate {
   readonly #normalMs: number
   #last = { delayMs: 0, endMs: Number.NEGATIVE_INFINITY }
   #peakMs = 0
+  #assumed = { delayMs: 0, atMs: Number.NEGATIVE_INFINITY }
 
   /** Delays of up to `normalMs` are no sign of overload. */
   constructor(normalMs: number) {
@@ -28,12 +29,40 @@ export class LagEstimate {
     this.#last = { delayMs, endMs: nowMs }
   }
 
+  /** Raises the estimate on other evidence than a delay. */
+  assume(delayMs: number, nowMs: number): void {
+    this.#assumed = { delayMs, atMs: nowMs }
+  }
+
   /** The delay to expect beyond the normal one. 0 for a healthy process. */
   excessMs(nowMs: number): number {
-    return Math.max(0, this.#decayedMs(nowMs) - this.#normalMs)
+    const assumedMs = decayed(this.#assumed.delayMs, nowMs - this.#assumed.atMs)
+
+    return Math.max(this.#normalMs, this.#decayedMs(nowMs), assumedMs) - this.#normalMs
   }
 
   #decayedMs(nowMs: number): number {
-    return this.#peakMs / 2 ** ((nowMs - this.#last.endMs) / memberTimes.lagHalfLifeMs)
+    return decayed(this.#peakMs, nowMs - this.#last.endMs)
+  }
+}
+
+function decayed(delayMs: number, ageMs: number): number {
+  return delayMs / 2 ** (ageMs / memberTimes.lagHalfLifeMs)
+}
+
+/** The lag to expect of any member right after many have joined, before a late answer can show it. */
+export class JoinLag {
+  readonly #estimate = new LagEstimate(memberTimes.probeDirectMs)
+  #joinsMs: number[] = []
+
+  noteJoin(nowMs: number): void {
+    const recentMs = this.#joinsMs.filter((atMs) => nowMs - atMs < memberTimes.massJoinWithinMs)
+    this.#joinsMs = [...recentMs, nowMs].slice(-memberLimits.massJoinMin)
+
+    if (this.#joinsMs.length === memberLimits.massJoinMin) this.#estimate.assume(memberTimes.assumedLagMs, nowMs)
+  }
+
+  excessMs(nowMs: number): number {
+    return this.#estimate.excessMs(nowMs)
   }
 }

@@ -49,6 +49,8 @@ export const memberLimits = {
   lagsPerProbe: 4,
   /** The same for a suspicion. Its refutation takes two broadcasts, a durable write, and perhaps a new connection. */
   lagsPerSuspicion: 16,
+  /** So many joins within `massJoinWithinMs` can overload a weak machine. A household's first machines do not. */
+  massJoinMin: 5,
   /** An overloaded peer's workers pause for this many times the lag. One lag passes between their steps anyway. */
   lagsPerRest: 2,
   /**
@@ -91,6 +93,11 @@ export const memberTimes = {
   lagHalfLifeMs: 15_000,
   /** The highest estimate of a lag. However slow a peer is, it notices a dead member within a few minutes. */
   lagMostMs: 5_000,
+  massJoinWithinMs: 10_000,
+  /** A member that answers this soon after it was declared dead, and has refused no connection, was only slow. */
+  falseAlarmWithinMs: 10_000,
+  /** The lag that is assumed after a mass join or such a false alarm. It has no effect after 24 s. */
+  assumedLagMs: 1_800,
   /** With a greater lag, background work pauses between its steps. One busy worker alone causes less. */
   overloadedFromMs: 400,
   /** The longest such pause. Less than `times.sleptMs`, or workers would take it for a sleep. */
