@@ -1,5 +1,6 @@
 // A listener that other machines may reach with an access key. It uses TLS if a certificate is configured. Plain HTTP
 // is allowed only on loopback, or if the user has set `insecure`. This file also has the limiter for failed logins.
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import * as commands from '../../advice/commands.ts'
@@ -10,6 +11,7 @@ import { type Worker, WorkerLoop } from '../../base/worker.ts'
 import { type Certificate, readCertificate } from '../../peer/home/certificate.ts'
 import type { Config } from '../../peer/home/config.ts'
 import { NodeError } from '../../peer/home/errors.ts'
+import { Admission } from './admission.ts'
 import { listen } from './listen.ts'
 import { clientOf } from './request-rate.ts'
 
@@ -66,7 +68,11 @@ export async function openExposed(handler: Handler, options: ExposedOptions): Pr
   const secure = tls && (await import('node:https')).createServer(tls.pem)
   const server = secure ?? createServer()
   limitServer(server)
-  server.on('request', handler).on('checkContinue', handler)
+
+  const admission = new Admission(server, clock)
+  const admit: Handler = (request, response) => admission.admit(request, response, () => handler(request, response))
+  server.on('request', admit).on('checkContinue', admit)
+
   const listening = (where: { host: string; port: number }): Promise<void> =>
     new Promise((resolve, reject) => server.once('error', reject).listen(where, resolve))
   const bound = await listen({ server, listen: listening }, { host, port: Number(port), what, flag })

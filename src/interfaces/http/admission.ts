@@ -1,0 +1,80 @@
+// Brings a burst of new connections to where it can be answered. Node.js accepts one socket in each turn of its event
+// loop, so the clients of a busy peer would wait in the kernel's queue, where backlog.ts cannot refuse them and probes
+// time out. While sockets keep arriving, requests are therefore held back briefly, which keeps the turns short.
+// If the queue does not drain even so, new connections are refused until it has.
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Clock } from '../../base/clock.ts'
+import { httpLimits, httpTimes } from './limits.ts'
+
+/** After a socket in so many successive turns, more are probably queued. */
+const queuedFromTurns = 4
+const heldMostMs = 250
+/** A client whose connection finds the kernel's queue full tries again after a second. */
+const queuedMostMs = 1_000
+/** Connections beyond the server's limit that are accepted only to be refused with a status. */
+const refusedAtOnceMax = 128
+
+export class Admission {
+  readonly #clock: Clock
+  readonly #connectionsMax: number
+  readonly #admitted = new WeakSet<Socket>()
+  #open = 0
+  /** The sockets that were accepted since the last turn without one. */
+  #streak = 0
+  #streakSinceMs = 0
+  readonly #held: { begin: () => void; sinceMs: number }[] = []
+
+  /** `server` must have its `maxConnections` already. */
+  constructor(server: Server, clock: Clock) {
+    this.#clock = clock
+    this.#connectionsMax = server.maxConnections
+
+    server.maxConnections += refusedAtOnceMax
+    server.on('connection', (socket) => this.#accept(socket))
+  }
+
+  /** Calls `handle` now or soon, unless the request is refused or its client has gone. */
+  admit({ socket, url }: IncomingMessage, response: ServerResponse, handle: () => void): void {
+    // A failed probe would get a busy member restarted, or its load moved onto the others.
+    const isProbe = url === '/health' || url === '/ready'
+    if (!isProbe && !this.#admitted.has(socket) && this.#isOverrun) {
+      response.writeHead(503, { 'retry-after': String(httpTimes.overdueMs / 1000), connection: 'close' }).end()
+      return
+    }
+    this.#admitted.add(socket)
+
+    const begin = (): void => {
+      if (!socket.destroyed) handle()
+    }
+    if (this.#streak < queuedFromTurns) handle()
+    else this.#held.push({ begin, sinceMs: this.#clock.monotonicMs() })
+  }
+
+  get #isOverrun(): boolean {
+    if (this.#open > this.#connectionsMax) return true
+
+    const queuedForMs = this.#clock.monotonicMs() - this.#streakSinceMs
+    return this.#streak >= httpLimits.overdueMax && queuedForMs >= queuedMostMs
+  }
+
+  #accept(socket: Socket): void {
+    this.#open++
+    socket.once('close', () => this.#open--)
+
+    if (this.#streak++ > 0) return
+    this.#streakSinceMs = this.#clock.monotonicMs()
+    setImmediate(() => this.#afterTurn(0))
+  }
+
+  #afterTurn(streakBefore: number): void {
+    const streak = this.#streak
+    const isDrained = streak === streakBefore
+    if (isDrained) this.#streak = 0
+    else setImmediate(() => this.#afterTurn(streak))
+
+    const [oldest] = this.#held
+    const isOverdue = oldest !== undefined && this.#clock.monotonicMs() - oldest.sinceMs >= heldMostMs
+    if (isDrained || isOverdue) for (const { begin } of this.#held.splice(0)) begin()
+  }
+}
