@@ -316,11 +316,31 @@ export class AccessKeys implements PeerKeys {
       else end()
     }
     let cancel = clock.timer(keyLimits.recheckMs, () => void check())
+    const stopListening = this.#onLeft(() => {
+      stop()
+      end()
+    })
+
     const stop = (): void => {
       isOver = true
       cancel()
+      stopListening?.()
     }
     return { [Symbol.dispose]: stop }
+  }
+
+  /** A request must not outlast the membership: a watch would report all names of the cluster as removed. */
+  #onLeft(listener: () => void): (() => void) | undefined {
+    try {
+      const { members } = this.#deps.needMember()
+
+      return members.onChange(() => {
+        if (members.member(members.self)?.state === 'left') listener()
+      })
+    } catch {
+      // This machine is in no cluster that it could leave.
+      return undefined
+    }
   }
 
   /** Throws QUORUM_UNAVAILABLE. A key's removal is final, so a single member's word for it is enough. */

@@ -116,3 +116,23 @@ test('an invite makes a lone machine wait, but a bootstrap address alone does no
   await using alone = await start(undefined, { home, 'cluster.expect': 1 })
   assert.equal((await alone.names.set('name', 'value', { strict: true })).acks, 1)
 })
+
+test('the requests of a key end with a leave, before a watch can see the names vanish', async () => {
+  const file = await fileWith(newSecret())
+  await using staying = await start(file)
+  await using leaving = await start(file, { bootstrap: [nameOf(staying)] })
+  await until('both are ready', () => staying.ready().ready && leaving.ready().ready)
+  const { id } = await staying.keys.create('app', { api: true })
+  await staying.names.set('name', 'value', { w: 'all' })
+
+  const request = new AbortController()
+  using _revocation = leaving.keys.onRevoked(id, () => request.abort())
+  const values = []
+  const watch = leaving.names.watch('', { initial: true, signal: request.signal })
+  const ended = assert.rejects(Array.fromAsync(watch, ({ value }) => values.push(value)))
+  await until('the watch has begun', () => values.length > 0)
+
+  await leaving.leave()
+  await ended
+  assert.deepEqual(values, ['value'])
+})
