@@ -12,7 +12,7 @@ import { oneLine } from '../output.ts'
 import { endingKeysText, unpinnedWarning, uploadText } from '../pin-text.ts'
 import { sayRotated } from './rotation-text.ts'
 
-const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, and '${commands.keyCreate('NAME')}' makes a new one`
+const accessKeysEnded = `access keys created on that machine no longer work; '${commands.keyLs()}' on a member marks them, '${commands.keyKeep('NAME')}' takes one over, and '${commands.keyCreate('NAME')}' makes a new one`
 
 export const registerMembers: Register = (parent) => {
   define(parent, {
@@ -77,7 +77,7 @@ const registerLeave: Register = (parent) =>
       const left = await peer.leave({ ...(keepKeys === true && { keepKeys }), signal, onProgress: output.progress })
       await output.result(left, 'left: the other members now have all the data that this machine stored for them')
 
-      for (const line of keyLines(left)) output.say(line)
+      for (const line of keyLines(left, keepKeys === true)) output.say(line)
       for (const upload of left.endingUploads ?? [])
         output.say(`warning: ${uploadText(upload)} has ended; its client must start it again`)
       for (const { message } of left.unshared ?? [])
@@ -90,14 +90,16 @@ const registerLeave: Register = (parent) =>
     }),
   })
 
-function keyLines({ keptKeys, endingKeys = [] }: Left): string[] {
+function keyLines({ keptKeys, endingKeys = [] }: Left, keepsKeys: boolean): string[] {
   const kept = keptKeys && `another admin has taken over these access keys: ${keptKeys.join(', ')}`
   const ended = endingKeys.map(({ name, mayBeKept }) => {
     const advice = mayBeKept ? `; '${commands.keyKeep(name)}' on an admin reactivates it` : ''
     return `the access key ${name} has ended${advice}`
   })
 
-  return [kept ?? accessKeysEnded, ...ended].map(oneLine)
+  if (!keepsKeys) return [accessKeysEnded, ...ended].map(oneLine)
+
+  return [kept ?? 'no access key was handed over', ...ended].map(oneLine)
 }
 
 const registerRole: Register = (parent) =>
