@@ -316,3 +316,29 @@ test('a member that has answered late repeatedly gets more time, but not after o
   assert.ok(verdictMs(answerLate({ apartMs: 100 })) < 4_000)
   assert.ok(verdictMs(answerLate({ apartMs: 5_000, thenMs: 60_000 })) < 4_000)
 })
+
+test('members get more time for a while after a mass join, unless they refuse connections', () => {
+  const join =
+    ({ count, thenMs = 0 }) =>
+    (stage) => {
+      const random = seededRandom(6)
+      for (let at = 0; at < count; at++) stage.feed({ kind: 'member', peer: newPeerId(random), incarnation: 1 })
+      stage.runFor(thenMs)
+    }
+
+  assert.ok(verdictMs(join({ count: 5 })) > 10_000)
+  assert.ok(verdictMs(join({ count: 5 }), { refuses: true }) < 4_000)
+  assert.ok(verdictMs(join({ count: 5, thenMs: 24_000 })) < 4_000)
+  assert.ok(verdictMs(join({ count: 4 })) < 4_000)
+})
+
+test('a member that answers just after it was declared dead gets more time', () => {
+  const returnAfter = (awayMs) => (stage, peer) => {
+    stage.feed({ kind: 'opinion', opinion: { peer, incarnation: 1, liveness: 'dead', from: stage.others[2] } })
+    stage.runFor(awayMs)
+    stage.feed({ kind: 'heard', peer })
+  }
+
+  assert.ok(verdictMs(returnAfter(2_000)) > 10_000)
+  assert.ok(verdictMs(returnAfter(20_000)) < 4_000)
+})
