@@ -2,12 +2,12 @@
 // when asked. For an offline member, it is read from the record that the member wrote when it first ran that version. A
 // member whose level is unknown counts as not upgraded.
 
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
-import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { type Member, surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
@@ -74,6 +74,14 @@ export class Upgrades extends WakeableWorker {
     return this.#pendingMembers().map(({ peer }) => peer)
   }
 
+  /**
+   * Like `pending`, but also takes a member's claim as evidence: every release that knows of presence has groups. A new
+   * member that is slow, or fails before it has answered, then holds up no request.
+   */
+  get mayLackGroups(): boolean {
+    return this.#pendingMembers().some(({ peer, knowsPresence }) => !knowsPresence || this.isOutdated(peer))
+  }
+
   /** Like `pending`, after asking the members that have not answered since their last start. */
   async check({ signal }: Abortable = {}): Promise<PeerId[]> {
     const unknown = this.#pendingMembers().filter(({ peer, incarnation }) => this.#outdated.get(peer) !== incarnation)
@@ -84,7 +92,7 @@ export class Upgrades extends WakeableWorker {
   /** Throws UPGRADE_NEEDED unless all members support groups. */
   async require(feature: string, options: Abortable = {}): Promise<void> {
     const pending = await this.check(options)
-    if (pending.length > 0) throw this.#refusal(feature, pending)
+    if (this.mayLackGroups) throw this.#refusal(feature, pending)
   }
 
   /** Like `require`, for roles and private folders. */

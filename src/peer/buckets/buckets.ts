@@ -23,7 +23,6 @@ import { pathOfKey } from '../../folders/objects/keys.ts'
 import type { OpenFolder } from '../../folders/open/open-folder.ts'
 import type { DraftPut } from '../../folders/state/draft.ts'
 import { requireDepth } from '../../folders/state/move.ts'
-import { isCommit } from '../../folders/state/writers.ts'
 import type { Grant } from '../access-keys/record.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
@@ -51,21 +50,11 @@ export function bucketsOf(served: Served, needOnline: () => Online): Buckets {
       const { signal } = options
       const folder = await served.open(grant, name, use, { signal })
       const online = needOnline()
-      if (!folder.state.mayUpgrade() && !mayContinue(folder))
+      if (!folder.state.mayUpgrade() && folder.replication.upgrades.mayLackGroups)
         await online.components.pins.requireUpgraded('S3', { signal })
       return new FolderBucket(online, folder, grant, options)
     },
   }
-}
-
-/**
- * True if the folder is in use as a bucket, and no member is known to be too old for that. A member that has not
- * reported its version has joined since, and must not stop S3 for the whole cluster if it is slow or fails at once.
- */
-function mayContinue({ state, replication }: OpenFolder): boolean {
-  const hasCommits = state.state.vector.entries().some(([writer, count]) => isCommit({ writer, count }))
-
-  return hasCommits && replication.upgrades.outdatedCount === 0
 }
 
 type Rights = Pick<Grant, 'isAppendOnly' | 'isAdmin'>

@@ -6,7 +6,6 @@ import { Upgrades } from '../../../src/content/pins/upgrades.ts'
 import { Gossip } from '../../../src/content/records/gossip.ts'
 import { Committer } from '../../../src/folders/commits/committer.ts'
 import { commitLimits } from '../../../src/folders/commits/limits.ts'
-import { SimulatedConnection } from '../../../src/lab/sim/fabric.ts'
 import { FolderBucket } from '../../../src/peer/buckets/buckets.ts'
 import { forwardRequests } from '../../../src/peer/buckets/forward-messages.ts'
 import { contentOf, simulatedCluster, textOf } from '../silence/cluster.ts'
@@ -46,16 +45,11 @@ function interceptCommit(t, around) {
 
 test('the messages of a write stay few as more members take writes', async (t) => {
   const writes = 72
-  const { send } = SimulatedConnection.prototype
   let messages = 0
-  SimulatedConnection.prototype.send = function (...given) {
-    messages++
-    return send.apply(this, given)
-  }
-  t.after(() => Object.assign(SimulatedConnection.prototype, { send }))
 
   const costWith = async (size) => {
     using machines = await open(size)
+    for (const { sim } of machines) sim.machine.tap = () => messages++
     const sentBytes = () => machines.reduce((sum, { sim }) => sum + sim.machine.sentBytes, 0)
     const startMs = machines.cluster.time.nowMs
     const startBytes = sentBytes()
@@ -77,8 +71,9 @@ test('the messages of a write stay few as more members take writes', async (t) =
   const many = await costWith(12)
   t.diagnostic(JSON.stringify({ few, many }))
 
-  // Each further member hears of the heads, and merges at the end of the series.
-  assert.ok(few.messages < 60 && many.messages < 1.5 * few.messages)
+  // Each further member hears of the heads, and merges at the end of the series. A committer that does not own the
+  // register needs more messages too. write-cost.extended.test.ts bounds the growth.
+  assert.ok(few.messages < 45 && many.messages < 60)
   assert.ok(many.bytes < 120_000)
 })
 
@@ -164,7 +159,7 @@ for (const [failure, cause] of Object.entries(failures))
     assert.equal((await machines.versionsOf('key')).length, 3)
   })
 
-test('a member that fails before it has reported its version does not stop the bucket', async (t) => {
+test('a member that fails before it has reported its version stops no bucket', async (t) => {
   using machines = await open()
   const { buckets, call, run, cluster } = machines
   const { upgrades } = machines[0].online.components.pins.pool
@@ -179,6 +174,10 @@ test('a member that fails before it has reported its version does not stop the b
 
   for (const [at, bucket] of buckets.entries()) await call(bucket.put('key', `${at}`))
   assert.equal(await call(textOf(machines[0].peer.cat('data/key'))), '3')
+
+  await call(machines[0].peer.folders.create('new'))
+  await call(client(machines[0], 'new').put('key', 'text'))
+  assert.equal(await call(textOf(machines[0].peer.cat('new/key'))), 'text')
 })
 
 test('a member through which all writes come takes over', async (t) => {
