@@ -1,9 +1,11 @@
 // `pin set`: changes the copies of some or all existing pins. Every pin is looked up before the first is changed.
+
 import { CID } from 'multiformats/cid'
 import * as commands from '../../advice/commands.ts'
 import type { OptionsOf } from '../../api/operation.ts'
 import type { PinInfo, PinsSet, pinOperations } from '../../api/pins.ts'
 import type { Abortable } from '../../base/abort.ts'
+import { codeOf } from '../../base/errors.ts'
 import { eachOf } from '../../base/parallel.ts'
 import { requireRight } from '../../core/rights.ts'
 import { counted } from '../../core/units.ts'
@@ -64,15 +66,23 @@ async function everyPin(deps: TrashDeps, signal: AbortSignal): Promise<Chosen[]>
 async function pinsNamed(deps: TrashDeps, refs: readonly string[], options: Abortable & KeyOptions): Promise<Chosen[]> {
   const chosen = new Map<string, Chosen>()
   for (const ref of refs) {
-    const pin = await deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
+    const finding = deps.reading.run(ref, 'pin set', options, async (content, resolved, signal) =>
       pinStatus(deps.pinning(), await rootOf(content, resolved, signal), { signal }),
     )
-    if (isOfFolder(pin)) throw new NodeError('REQUEST_INVALID', `${ref} belongs to a folder, which sets its copies`)
+    const pin = await finding.catch((error: unknown) => {
+      const namesFolder = codeOf(error) === 'NOT_PINNED' && deps.online()?.folders?.plain.get(ref.split('/')[0]!)
+      throw namesFolder ? ofFolder(ref) : error
+    })
+    if (isOfFolder(pin)) throw ofFolder(ref)
 
     chosen.set(pin.cid, chosenOf(deps, pin))
   }
 
   return [...chosen.values()]
+}
+
+function ofFolder(ref: string): NodeError {
+  return new NodeError('REQUEST_INVALID', `${ref} belongs to a folder, whose copies follow the setting 'copies'`)
 }
 
 function unconfirmed(pins: number, copies: number): NodeError {

@@ -93,3 +93,12 @@ test('a member may only raise the copies, and nothing changes while pins may be 
   machines.freeze(2, 3, 4)
   await assert.rejects(call(admin.peer.pinSet(undefined, { all: true, copies: 5 })), { code: 'PINS_UNREACHED' })
 })
+
+test('the name of a folder is refused as such', async () => {
+  using machines = await simulatedCluster(1)
+  const [{ peer }] = machines
+  await machines.call(peer.folders.create('bucket'))
+  await machines.call(peer.folders.put('bucket', 'file', contentOf('text')))
+
+  await assert.rejects(machines.call(peer.pinSet('bucket', { copies: 4 })), /belongs to a folder/)
+})
