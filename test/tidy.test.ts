@@ -18,6 +18,7 @@ const ownTime: style.Reasons = {
   'src/content/files/system/disk-events.ts':
     'it counts the events of one turn of the event loop, and waits for no time',
   'src/network/p2p/libp2p/read-gathering.ts': 'it waits for the end of a turn of real sockets, and for no time',
+  'src/interfaces/http/admission.ts': 'it counts the turns in which real sockets are accepted, and waits for no time',
   'src/peer/thumbnails/decoder-process.js': 'a separate process that cannot load TypeScript, and so no clock',
   'src/interfaces/page/clock.js': 'the clock of the browser, where there is none of base',
   'src/lab/sim/clock.ts':
