@@ -2,12 +2,12 @@
 // when asked. For an offline member, it is read from the record that the member wrote when it first ran that version. A
 // member whose level is unknown counts as not upgraded.
 
-import { acceptPartial } from '../../core/inconclusive.ts'
 import { type Abortable, abortable, withDeadline } from '../../base/abort.ts'
 import { backOffMs } from '../../base/backoff.ts'
 import { sleep } from '../../base/clock.ts'
 import { logged } from '../../base/failures.ts'
 import { type StepResult, WakeableWorker } from '../../base/worker.ts'
+import { acceptPartial } from '../../core/inconclusive.ts'
 import { limits } from '../../core/limits.ts'
 import { type Member, surveyRestMs } from '../../core/member.ts'
 import type { PeerId } from '../../core/peer.ts'
