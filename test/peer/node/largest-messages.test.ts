@@ -153,7 +153,12 @@ test('the largest record messages are accepted', () => {
     assert.deepEqual(decodeSet(key, encodeSet(set)), set)
     for (const write of writes) {
       assert.deepEqual(decodeWrite(write.bytes), write)
-      const issue = { type: 'issue', write: write.bytes, missing: peers.slice(0, limits.copiesMax) } as const
+      const issue = {
+        type: 'issue',
+        isQuiet: true,
+        write: write.bytes,
+        missing: peers.slice(0, limits.copiesMax),
+      } as const
       const envelope = { epoch: 'e'.repeat(32), stamp: 's'.repeat(32), copies: 3, claims: [], request: issue }
       assert.deepEqual(records.requests.decode(records.requests.encode(envelope)), envelope)
     }
