@@ -207,14 +207,36 @@ function findHeirs({ records, pins }: RecordsAndPins, others: readonly Member[])
   )
 }
 
+/** Long enough for a direct and an indirect probe on a busy machine. */
+const probeWait = { mostMs: 10_000, pollMs: 100 }
+
+/** Waits while a member counts as alive although its connection has closed, as just after it was stopped. */
+async function untilProbed(
+  { components: { members }, host }: Pick<Online, 'components' | 'host'>,
+  peer: PeerId,
+  { clock, signal }: Abortable & { clock: Clock },
+): Promise<void> {
+  const isInDoubt = (): boolean => {
+    const member = members.member(peer)
+    if (peer === members.self || member?.state !== 'joined' || member.liveness !== 'alive') return false
+
+    return !host.network.connected().some((one) => one.peer === peer)
+  }
+
+  const untilMs = clock.monotonicMs() + probeWait.mostMs
+  while (isInDoubt() && clock.monotonicMs() < untilMs) await sleep(clock, probeWait.pollMs, signal)
+}
+
 /** Throws REQUEST_INVALID for this peer itself or a live member, REF_NOT_FOUND for a non-member, and ROLE_REFUSED. */
 export async function forgetMember(
-  { components, machines, folders }: Online,
+  { components, machines, folders, host }: Online,
   given: string,
-  { signal, acceptLoss }: Abortable & { acceptLoss?: boolean | undefined },
+  { signal, acceptLoss, clock }: Abortable & { clock: Clock; acceptLoss?: boolean | undefined },
 ): Promise<{ peerId: PeerId }> {
   const { members } = components
   const peer = admittedNamed(components, machines.names, given)
+  await untilProbed({ components, host }, peer, { clock, signal })
+
   const member = members.member(peer)
   if (peer === members.self)
     throw new NodeError(

@@ -402,7 +402,9 @@ export class LocalPeer implements Peer {
     const hub = this.#lifecycle.forgetHub(peer)
     if (hub) return hub
     this.#needMember()
-    return this.#naming([peer], options, (signal) => forgetMember(this.#needOnline(), peer, { ...options, signal }))
+    return this.#naming([peer], options, (signal) =>
+      forgetMember(this.#needOnline(), peer, { ...options, clock: this.#deps.clock, signal }),
+    )
   }
 
   readonly recover: Peer['recover'] = (options = {}) =>

@@ -158,3 +158,17 @@ test('a new member of a small cluster relies on its replica only once it has rec
   const names = await call(Array.fromAsync(joiner.peer.names.list(''), ({ name }) => name))
   assert.deepEqual(names, ['name'])
 })
+
+test('a member that was just killed can be forgotten, and a running one cannot', async () => {
+  using machines = await simulatedCluster(4)
+  const { call, run, cluster, 0: admin, 3: killed } = machines
+  await assert.rejects(call(admin.peer.forget(killed.sim.peer)), /is online/)
+
+  // The probe then waits for a silent helper.
+  machines.freeze(1)
+  cluster.crash(killed.sim, { power: false })
+  await run(200)
+  assert.equal(admin.online.components.members.member(killed.sim.peer).liveness, 'alive')
+
+  assert.equal((await call(admin.peer.forget(killed.sim.peer))).peerId, killed.sim.peer)
+})
