@@ -37,7 +37,8 @@ export class Admission {
   /** Calls `handle` now or soon, unless the request is refused or its client has gone. */
   admit({ socket, url }: IncomingMessage, response: ServerResponse, handle: () => void): void {
     // A failed probe would get a busy member restarted, or its load moved onto the others.
-    const isProbe = url === '/health' || url === '/ready'
+    const path = url?.split('?')[0]
+    const isProbe = path === '/health' || path === '/ready'
     if (!isProbe && !this.#admitted.has(socket) && this.#isOverrun) {
       response.writeHead(503, { 'retry-after': String(httpTimes.overdueMs / 1000), connection: 'close' }).end()
       return

@@ -49,6 +49,7 @@ test('a connection beyond the limit gets a status that clients retry', async (t)
   const { statusCode, headers } = await send()
   assert.deepEqual([statusCode, headers['retry-after']], [503, '2'])
   assert.equal((await send('/health')).statusCode, 200)
+  assert.equal((await send('/ready?from=balancer')).statusCode, 200)
 })
 
 test('a long queue is refused only if it drains slowly, and only while it lasts', {
