@@ -311,7 +311,9 @@ export interface Dht {
   /** Tells one server that this peer provides these multihashes, over one stream. */
   addProviders(server: PeerInfo, multihashes: Uint8Array[], options?: Abortable): Promise<void>
   /** Providers as they are found. Ends when the lookup ends. */
-  findProviders(cid: CID, options?: Abortable): AsyncIterable<PeerInfo>
+  findProviders(cid: CID, options?: Searching): AsyncIterable<PeerInfo>
+  /** The addresses of a peer, as each of the servers near it knows them. */
+  findAddresses?(peer: PeerId, options?: Abortable): AsyncIterable<PeerInfo>
   /** Stores a value locally and on the servers nearest to its key. Returns the number of servers, which may be 0. */
   putValue(key: Uint8Array, value: Uint8Array, options?: Abortable): Promise<number>
   /** The values that the nearest servers and this peer store under the key, unverified and unordered. */
@@ -367,7 +369,18 @@ export interface Membership {
 }
 
 /** Finding who provides a CID: the routing component, as the exchange sees it. */
-export type FindProviders = (cid: CID, options?: Abortable) => AsyncIterable<Provider>
+export type FindProviders = (cid: CID, options?: Searching) => AsyncIterable<Provider>
+
+export interface Searching extends Abortable {
+  /** True for the providers to leave out, so that the search goes on to further ones. */
+  skips?: ((peer: PeerId) => boolean) | undefined
+}
+
+/** Requests a URL that a stranger has named, and follows redirects. The caller must read the body or abort. */
+export type HttpsGet = (
+  url: string,
+  options: { accept: string; signal: AbortSignal },
+) => Promise<{ status: number; retryAfter: string | undefined; body: AsyncIterable<Uint8Array> }>
 
 export interface FetchReport {
   blocks: number

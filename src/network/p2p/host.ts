@@ -381,7 +381,8 @@ function startAutoDialer(
   })
   void node.peerStore.all({ limit: networkLimits.discoveredMax }).then(
     (peers) => {
-      for (const { id } of peers) found(id, [])
+      // In the open network, a peer that was never connected is only hearsay.
+      for (const { id, protocols } of peers) if (deps.keyring || protocols.length > 0) found(id, [])
     },
     (error) => log.warn(`the saved list of peers could not be read: ${sentenceOf(error)}`),
   )

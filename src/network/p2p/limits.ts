@@ -106,8 +106,8 @@ export const networkLimits = {
   peersKnownMax: 20_000,
   /** Servers that a lookup in a private network asks at a time: one or two that are gone do not hold it up. */
   dhtQuestionsMax: 4,
-  /** Concurrent queries per lookup in the open network, where many servers are offline or dishonest. As in Kubo. */
-  openDhtQuestionsMax: 10,
+  /** The disjoint paths of a lookup in the open network, and the concurrent and total questions on each. */
+  openLookup: { paths: 3, atATime: 3, questionsMax: 60 },
   /** Servers per routing table bucket (Kademlia's k). Bucket ranges double in size, so there are few buckets. */
   dhtServersPerDistance: 20,
   /** Servers per bucket that are dialed and kept connected. A connection costs both sides time and memory. */
@@ -172,8 +172,14 @@ export const networkTimes = {
   punchAnswersWithinMs: 60_000,
   /** A relayed connection is closed this long after a direct one opens, so that short streams can finish. */
   relayedGraceMs: 5_000,
-  /** Timeout for getting or putting a value at one DHT server, including the dial. A dead one must not delay others. */
+  /** Timeout for a request to one DHT server, including the dial. A dead one must not delay others. */
   dhtValueMs: 5_000,
+  /** After this long without an answer, a lookup in the open network asks another server too: a dial and a request. */
+  dhtOverdueMs: 1_500,
+  /** Such a lookup ends after this long with what it has found. Its callers allow `times.lookUpMs`. */
+  dhtLookupMs: 25_000,
+  /** How long lookups skip a server that has not answered in time, unless it connects. */
+  dhtSilence: { firstMs: 120_000, mostMs: 1_800_000 },
   /** How long repeated mentions of a DHT server are ignored. Covers many lookups, yet soon notices its return. */
   dhtMentionMs: 30_000,
   /** How often the self-lookup checks for a first DHT server while the routing table is empty. */
@@ -217,6 +223,8 @@ export const networkTimes = {
   identifySlackMs: 5_000,
   /** Timeout for a dial-back request. An address that does not answer takes the full dial timeout. */
   dialBackMs: 8_000,
+  /** The same for AutoNAT, as in go-libp2p, whose servers report a failure after 15 s. */
+  autonatMs: 30_000,
   /** Delay before asking a busy peer for a dial-back again. Until then this peer may not know that it needs a relay. */
   dialBackBusyMs: 15_000,
   /** Delay before reopening a gossip stream, so that the closed connection's streams have closed too. */

@@ -12,7 +12,7 @@ import type { Log } from '../../base/log.ts'
 import { withoutPeerId } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
 import type { FoundVia, PeerId, PeerInfo, Provider } from '../../core/peer.ts'
-import type { BlockStore, Dht, FindProviders, Network } from '../../core/ports.ts'
+import type { BlockStore, Dht, FindProviders, Network, Searching } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import type { HubIndex } from './hub-index.ts'
 import { routingTimes } from './limits.ts'
@@ -34,7 +34,7 @@ export interface SearchDeps {
 
 /** A search never throws for lack of providers; it rejects with the caller's reason when `signal` aborts. */
 export function providerSearch(deps: SearchDeps): FindProviders {
-  return async function* findProviders(cid, { signal } = {}) {
+  return async function* findProviders(cid, { signal, skips } = {}) {
     signal?.throwIfAborted()
     const peers = new Set<PeerId>()
     if (deps.store.has(cid)) {
@@ -46,7 +46,7 @@ export function providerSearch(deps: SearchDeps): FindProviders {
       controller.abort(new Error('the search for providers timed out')),
     )
     try {
-      for await (const provider of search(deps, cid, controller.signal)) {
+      for await (const provider of search(deps, cid, controller.signal, skips)) {
         yield provider
         // Holders from the cluster's records do not count toward `providersMax`. Content split into groups may have
         // more holders than that, and a fetch needs all of them.
@@ -66,7 +66,12 @@ export function providerSearch(deps: SearchDeps): FindProviders {
 /**
  * Yields providers from all sources as they arrive, until all have ended or the signal aborts, even if they ignore it.
  */
-async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
+async function* search(
+  deps: SearchDeps,
+  cid: CID,
+  signal: AbortSignal,
+  skips: Searching['skips'],
+): AsyncGenerator<Provider> {
   const found: Provider[] = []
   const isNew = newOnly(deps.self)
   let searching = 0
@@ -81,7 +86,7 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
       for await (const { peer, addresses } of source()) {
         if (signal.aborted || named === (via === 'ring' ? limits.membersMax : limits.providersMax)) break
         const provider: Provider = { peer, addresses: addresses.slice(0, limits.addressesPerPeerMax), via }
-        if (!isNew(provider)) continue
+        if (skips?.(peer) || !isNew(provider)) continue
         named++
         found.push(provider)
         isFound = true
@@ -98,7 +103,7 @@ async function* search(deps: SearchDeps, cid: CID, signal: AbortSignal): AsyncGe
   const first = [
     ask('ring', () => deps.holders(cid, { signal })),
     ask('peers', () => deps.askConnected(cid, { signal })),
-    ask('dht', () => deps.dht.findProviders(cid, { signal }), joining),
+    ask('dht', () => deps.dht.findProviders(cid, { signal, skips }), joining),
     ...(joining ? [ask('peers', () => deps.askConnected(cid, { signal }), joining)] : []),
   ]
   if (deps.hubs?.isWorthAsking)

@@ -8,6 +8,9 @@ import { networkLimits } from '../../../network/p2p/limits.ts'
 import { sharedBits } from './population.ts'
 import { copies, type LookupResult, type LookupWorld, type Method } from './world.ts'
 
+/** The concurrent questions of a lookup in Kubo. potluck's three paths have nine together. */
+export const kuboQuestions = 10
+
 export interface KademliaOptions {
   /** The number of concurrent queries, Kademlia's alpha. */
   questions: number

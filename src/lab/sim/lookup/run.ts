@@ -1,14 +1,14 @@
 // `sim lookup`: measures lookups by Kademlia, Chord and flooding in networks of very different sizes. It runs first
 // with all nodes online, then with many offline nodes that are still in the routing tables. The seed determines all
 // results.
+
 import { sleep, systemClock } from '../../../base/clock.ts'
 import { seededRandom } from '../../../base/random.ts'
 import { formatSize } from '../../../core/units.ts'
-import { networkLimits } from '../../../network/p2p/limits.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import { Chord } from './chord.ts'
 import { Flood } from './flood.ts'
-import { Kademlia } from './kademlia.ts'
+import { Kademlia, kuboQuestions } from './kademlia.ts'
 import { populationMax, randomPopulation } from './population.ts'
 import { chordSteps, floodSteps, kademliaSteps, ringSteps } from './theory.ts'
 import { type LookupResult, LookupWorld, type Method } from './world.ts'
@@ -128,7 +128,7 @@ export function closingIn(rows: readonly LookupRow[], { nodes, seed }: { nodes: 
 function methodsOf(world: LookupWorld): { method: Method; expected: (nodes: number) => number }[] {
   return [
     { method: new Kademlia(world, { questions: paperQuestions }), expected: kademliaSteps },
-    { method: new Kademlia(world, { questions: networkLimits.openDhtQuestionsMax }), expected: kademliaSteps },
+    { method: new Kademlia(world, { questions: kuboQuestions }), expected: kademliaSteps },
     { method: new Chord(world, { hasFingers: true }), expected: chordSteps },
     { method: new Flood(world), expected: floodSteps },
     { method: new Chord(world, { hasFingers: false }), expected: ringSteps },

@@ -1,5 +1,6 @@
 // Thousands of simulated DHT servers for an announcer, with churn and internet latencies. They store provider records
 // only for a sample of the keys, since the records of a million roots would not fit in memory.
+
 import { base58btc } from 'multiformats/bases/base58'
 import type { Abortable } from '../../../base/abort.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
@@ -10,7 +11,7 @@ import type { Dht } from '../../../core/ports.ts'
 import { networkLimits, networkTimes } from '../../../network/p2p/limits.ts'
 import { positionOf, positionOfPeer } from '../../../network/routing/keyspace.ts'
 import { SimError } from '../errors.ts'
-import { Kademlia } from '../lookup/kademlia.ts'
+import { Kademlia, kuboQuestions } from '../lookup/kademlia.ts'
 import { Population } from '../lookup/population.ts'
 import { LookupWorld } from '../lookup/world.ts'
 
@@ -112,7 +113,7 @@ export class SweptServers implements Pick<Dht, 'size' | 'closest' | 'addProvider
       Uint32Array.from(this.#servers, ({ id }) => id),
       1,
     )
-    const questions = networkLimits.openDhtQuestionsMax
+    const questions = kuboQuestions
     return [population, new Kademlia(new LookupWorld(population, 0), { questions, isThorough: true })]
   }
 }

@@ -10,8 +10,9 @@ import { Lru } from '../../../base/lru.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { isRendezvous } from '../../../core/rendezvous.ts'
 import { ipOfAddress, isLoopbackAddress, peerOfAddress, relayOfAddress } from '../addresses.ts'
-import { type Interfaces, IpNetworks, isLocalIp, machineInterfaces } from '../ip.ts'
+import { type Interfaces, isLocalIp } from '../ip.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
+import { Neighborhood } from '../neighborhood.ts'
 import { isWebSocket } from '../websocket/address.ts'
 
 export interface DialOrderDeps {
@@ -23,17 +24,16 @@ export interface DialOrderDeps {
 
 export class DialOrder {
   readonly #clock: Clock
-  readonly #interfaces: Interfaces
+  readonly #neighborhood: Neighborhood
   readonly #isConnected: (peer: PeerId) => boolean
   readonly #failed = new Lru<string, { failures: number; untilMs: number; atMs: number }>(
     networkLimits.failedAddressesMax,
   )
   readonly #lastWorked = new Lru<PeerId | undefined, string>(networkLimits.failedAddressesMax)
-  #networks: { own: IpNetworks; untilMs: number } | undefined
 
   constructor(deps: DialOrderDeps) {
     this.#clock = deps.clock
-    this.#interfaces = deps.interfaces ?? machineInterfaces
+    this.#neighborhood = new Neighborhood(deps)
     this.#isConnected = deps.isConnected
   }
 
@@ -66,7 +66,7 @@ export class DialOrder {
     const ip = ipOfAddress(address)
     if (ip === undefined || !isLocalIp(ip)) return ip?.includes(':') ? 1.5 : 1
     if (isLoopbackAddress(address)) return 2
-    return this.#ownNetworks().has(ip) ? 0 : 5
+    return this.#neighborhood.isOnLink(address) ? 0 : 5
   }
 
   #hasFailed(address: string): boolean {
@@ -87,13 +87,5 @@ export class DialOrder {
   worked(address: Multiaddr): void {
     this.#failed.delete(address.toString())
     this.#lastWorked.set(peerOfAddress(address), address.toString())
-  }
-
-  // Cached only briefly, because a laptop may wake up on a different network.
-  #ownNetworks(): IpNetworks {
-    const nowMs = this.#clock.monotonicMs()
-    if (!this.#networks || this.#networks.untilMs <= nowMs)
-      this.#networks = { own: new IpNetworks(this.#interfaces()), untilMs: nowMs + networkTimes.interfacesMs }
-    return this.#networks.own
   }
 }

@@ -11,6 +11,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { type Abortable, linkedController, withDeadline } from '../../../base/abort.ts'
+import { sameBytes } from '../../../base/bytes.ts'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../../base/errors.ts'
 import { ByteReader } from '../../../base/frames.ts'
@@ -21,7 +22,7 @@ import { sha256 } from '../../../core/block.ts'
 import { dhtKeys, isSha256Key } from '../../../core/dht-key.ts'
 import { limits } from '../../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../../core/peer.ts'
-import type { Connected, Dht, Network, ServerWatch } from '../../../core/ports.ts'
+import type { Connected, Dht, Network, Searching, ServerWatch } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { compareDistance } from '../../../core/xor-distance.ts'
 import { bareAddress, withoutLoopback } from '../addresses.ts'
@@ -36,7 +37,7 @@ import { forget } from './routing-table.ts'
 import { type DhtValuesDeps, requestValue, sendValue, storedValue, storeValue, type ValueNetwork } from './values.ts'
 
 /** `path` collects statistics of the lookup. */
-export interface Lookup extends Abortable {
+export interface Lookup extends Searching {
   path?: LookupPath
 }
 
@@ -63,6 +64,8 @@ export class Libp2pDht implements Dht {
 
   readonly #autoDialer: AutoDialer
   #hasJoined = false
+  /** A value is read before it is replaced, and one lookup serves both. */
+  #lastRead: { key: Uint8Array; servers: PeerInfo[]; untilMs: number } | undefined
   /** Monotonic time after which no lookup waits for the first server. */
   #joinUntilMs: number | undefined
 
@@ -97,10 +100,7 @@ export class Libp2pDht implements Dht {
 
   async listsSelf(multihash: Uint8Array, options: Abortable): Promise<boolean> {
     const { controller, detach } = linkedController(options.signal)
-    const [key, lookup] = [
-      CID.createV1(rawCodec, Digest.decode(multihash)),
-      { signal: controller.signal, path: undefined },
-    ]
+    const [key, lookup] = [CID.createV1(rawCodec, Digest.decode(multihash)), { signal: controller.signal }]
     try {
       for await (const { peer } of merged(this.#networks.map((network) => this.#providersIn(network, key, lookup))))
         if (peer === this.#network.self) return true
@@ -172,7 +172,7 @@ export class Libp2pDht implements Dht {
     const seen = new Set<PeerId>([this.#network.self])
     try {
       const searches = this.#networks.flatMap((network) =>
-        keys.map((key) => this.#providersIn(network, key, { signal: controller.signal, path: options.path })),
+        keys.map((key) => this.#providersIn(network, key, { ...options, signal: controller.signal })),
       )
       for await (const info of merged(searches)) {
         if (seen.has(info.peer)) continue
@@ -187,9 +187,22 @@ export class Libp2pDht implements Dht {
     }
   }
 
+  findAddresses(peer: PeerId, options: Abortable = {}): AsyncIterable<PeerInfo> {
+    const id = libp2pPeerId(peer)
+    async function* namedIn({ kad }: DhtNetwork): AsyncGenerator<PeerInfo> {
+      for await (const event of kad.getClosestPeers(id.toMultihash().bytes, signalOf(options)))
+        if (event.name === 'PEER_RESPONSE') yield* event.closer.filter((one) => one.id.equals(id)).map(infoOf)
+    }
+    return merged(this.#networks.map(namedIn))
+  }
+
   async putValue(key: Uint8Array, value: Uint8Array, options: Abortable = {}): Promise<number> {
     for (const { prefix } of this.#networks) await storeValue(this.#values, prefix, { key, value })
-    const servers = await this.#serversNear(key, options)
+
+    const read = this.#lastRead
+    this.#lastRead = undefined
+    const isKnown = read && sameBytes(read.key, key) && this.#clock.monotonicMs() < read.untilMs
+    const servers = isKnown ? read.servers : await this.#serversNear(key, options)
     const told = servers.map((server) =>
       sendValue(this.#values, server, this.#networksOf(server), { key, value }, options),
     )
@@ -200,6 +213,9 @@ export class Libp2pDht implements Dht {
     const { datastore } = this.#values
     const own = await Promise.all(this.#networks.map(({ prefix }) => storedValue(datastore, prefix, key)))
     const servers = await this.#serversNear(key, options)
+    if (servers.length > 0)
+      this.#lastRead = { key, servers, untilMs: this.#clock.monotonicMs() + networkTimes.dhtValueMs }
+
     const asked = servers.map((server) => requestValue(this.#values, server, this.#networksOf(server), key, options))
     return [...own.filter((value) => value !== undefined), ...(await Promise.all(asked)).flat()]
   }
@@ -245,10 +261,11 @@ export class Libp2pDht implements Dht {
   async *#providersIn(
     network: DhtNetwork,
     key: CID,
-    { signal, path }: { signal: AbortSignal; path: LookupPath | undefined },
+    { signal, path, skips }: Lookup & { signal: AbortSignal },
   ): AsyncGenerator<PeerInfo> {
+    const options = { signal, skips }
     try {
-      for await (const event of network.kad.findProviders(key, { signal })) {
+      for await (const event of network.kad.findProviders(key, options)) {
         this.#onEvent(network, event, path)
         if (event.name === 'PROVIDER') yield* event.providers.map(infoOf)
       }

@@ -1,4 +1,4 @@
-// Limits the routing table of a private DHT. kad-dht dials every peer that a response names until it knows 1,280, so
+// Limits the routing table of a DHT. kad-dht dials every peer that a response names until it knows 1,280, so
 // among hundreds of peers everybody is connected to everybody. Here a bucket holds at most Kademlia's k servers. Only
 // the first few are dialed to fill it; the rest are added only if already connected. A peer that disconnects is removed
 // at once, instead of when its bucket is full. kad-dht has no setting for either.
@@ -13,9 +13,9 @@ import { compareDistance, sharedBits } from '../../../core/xor-distance.ts'
 import type { Kad, KadContact, KadTable } from '../libp2p/internals.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
 
-/** Applies the limits for the lifetime of the node. */
+/** Applies the limits for the lifetime of the node. With `admits`, only the peers that it accepts are added. */
 export function limitRoutingTable(
-  { node, clock }: { node: Libp2p; clock: Clock },
+  { node, clock, admits }: { node: Libp2p; clock: Clock; admits?: (peer: Libp2pPeerId) => boolean },
   { routingTable }: Pick<Kad, 'routingTable'>,
 ): void {
   const { kb } = routingTable
@@ -24,6 +24,8 @@ export function limitRoutingTable(
   // proves nothing more and fails on a busy machine.
   const beingVerified = new Map<number, number>()
   kb.verify = async (contact, options) => {
+    if (admits?.(contact.peerId) === false) return false
+
     const distance = sharedBits(own, contact.kadId)
     const verifying = beingVerified.get(distance) ?? 0
     let known = verifying

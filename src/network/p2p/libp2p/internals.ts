@@ -1,5 +1,6 @@
 // Typed access to libp2p's private APIs, which any libp2p version may change. Most are checked once when the host
 // opens: a missing one would otherwise show much later, for example as connections that close for no reason.
+
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
@@ -17,12 +18,13 @@ import type {
   Upgrader,
   UpgraderOptions,
 } from '@libp2p/interface'
-import type { KadDHT } from '@libp2p/kad-dht'
+import type { KadDHT, QueryEvent } from '@libp2p/kad-dht'
 import { tcp } from '@libp2p/tcp'
 import type { AbstractMessageStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { Abortable } from '../../../base/abort.ts'
+import type { Searching } from '../../../core/ports.ts'
 import { NetError } from '../errors.ts'
 import { newIdentity, peerIdOf } from '../identity.ts'
 import { libp2pPeerId } from '../peer-id.ts'
@@ -41,8 +43,8 @@ export function socketOf(connection: MultiaddrConnection): Socket {
 
 /** The two steps in which a Noise connection decrypts incoming data. Both can be replaced. */
 export interface NoiseRecords {
-  /** Splits incoming bytes into messages. */
-  decoder: { decode(bytes: Uint8Array | Uint8ArrayList): Iterable<Uint8ArrayList> }
+  /** Splits incoming bytes into messages. `buffer` has the beginning of an incomplete one. */
+  decoder: { buffer?: Uint8ArrayList; decode(bytes: Uint8Array | Uint8ArrayList): Iterable<Uint8ArrayList> }
   decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList
   readonly handshake: { decrypt(message: Uint8ArrayList): Uint8Array | Uint8ArrayList }
 }
@@ -51,7 +53,7 @@ export interface NoiseRecords {
 export function recordsOf({ connection }: SecuredConnection): NoiseRecords | undefined {
   const records = connection as typeof connection & Partial<NoiseRecords>
   const used = [records.decrypt, records.handshake?.decrypt, records.decoder?.decode]
-  const isKnown = used.every((method) => typeof method === 'function')
+  const isKnown = used.every((method) => typeof method === 'function') && records.decoder?.buffer !== undefined
   return isKnown ? (records as typeof connection & NoiseRecords) : undefined
 }
 
@@ -204,6 +206,7 @@ export interface KadContact {
 export interface KadTable {
   readonly size: number
   remove(peer: Libp2pPeerId): Promise<void>
+  queueRoutingTableUpdate(peer: Libp2pPeerId): void
   addEventListener(type: 'peer:add', listen: () => void): void
   /** 'peer:ping' reports a peer as alive, so that kad-dht keeps the connections to the nearest peers. */
   safeDispatchEvent(type: 'peer:ping', init: { detail: Libp2pPeerId }): boolean
@@ -230,7 +233,26 @@ export interface KadRpc {
   handleMessage(peer: Libp2pPeerId, message: KadMessage): Promise<KadMessage | undefined>
 }
 
-export type Kad = KadDHT & { readonly routingTable: KadTable; readonly network: KadResponses; readonly rpc: KadRpc }
+/** Asks one server during a lookup. */
+export type KadQuery = (context: {
+  key: Uint8Array
+  peer: PeerInfo
+  peerKadId: Uint8Array
+  path: Record<'index' | 'queued' | 'running' | 'total', number>
+  signal: AbortSignal
+}) => AsyncIterable<QueryEvent>
+
+/** The part of kad-dht that runs every lookup. Its method can be replaced, and gets the options of the caller. */
+interface KadQueries {
+  run(key: Uint8Array, query: KadQuery, options?: Searching): AsyncGenerator<QueryEvent>
+}
+
+export type Kad = KadDHT & {
+  readonly queryManager: KadQueries
+  readonly routingTable: KadTable
+  readonly network: KadResponses
+  readonly rpc: KadRpc
+}
 
 export type Gossip = GossipSub & {
   getMeshPeers(topic: string): string[]
@@ -256,10 +278,11 @@ export interface Internals {
 
 /** Throws LIBP2P_CHANGED if a part is not as this file expects it. To be called before the node starts. */
 export async function checkInternals({ logger, upgrader, kads, gossip }: Internals): Promise<void> {
-  for (const { routingTable, network, rpc } of kads) {
+  for (const { routingTable, network, rpc, queryManager } of kads) {
+    expectMethods('kad-dht', queryManager, ['run'])
     expectMethods('kad-dht', rpc, ['handleMessage'])
     expectMethods('kad-dht', network, ['safeDispatchEvent'])
-    expectMethods('kad-dht', routingTable, ['remove', 'safeDispatchEvent'])
+    expectMethods('kad-dht', routingTable, ['remove', 'queueRoutingTableUpdate', 'safeDispatchEvent'])
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
   }
   expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])

@@ -15,6 +15,7 @@ import type { Signer } from '../../../core/ports.ts'
 import { times } from '../../../core/times.ts'
 import { DialOrder } from '../connections/dial-order.ts'
 import { type DhtNetwork, privateDhtProtocol } from '../dht/dht.ts'
+import { fitToOpenNetwork, lanDhtProtocol } from '../dht/open-dht.ts'
 import { acceptAllMultihashes } from '../dht/provider-keys.ts'
 import { skipRepeatedPeers } from '../dht/repeated-peers.ts'
 import { limitRoutingTable } from '../dht/routing-table.ts'
@@ -23,6 +24,7 @@ import { Door } from '../door/door.ts'
 import { NetError } from '../errors.ts'
 import { peerIdOf, privateKeyOf } from '../identity.ts'
 import { networkLimits, networkTimes } from '../limits.ts'
+import { Neighborhood } from '../neighborhood.ts'
 import { OwnCopy } from '../own-copy.ts'
 import { Proxies } from '../proxies.ts'
 import type { CircuitTransport } from '../relay/transport.ts'
@@ -98,6 +100,7 @@ export async function createNode(
     { ...deps, order, rendezvous },
     { self: peerIdOf(identity), private: keyring !== undefined, announce },
   )
+  const neighborhood = new Neighborhood(deps)
   const node = await createLibp2p({
     start: false,
     privateKey: privateKeyOf(identity),
@@ -117,9 +120,7 @@ export async function createNode(
     connectionManager: connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
     // connections/keepalive.ts detects dead connections at less cost.
     connectionMonitor: { enabled: false },
-    // libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
-    // addresses after an hour even while it is connected. The datastore limits the number of peers instead.
-    peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
+    peerStore: keyring ? lastingPeers : { ...lastingPeers, addressFilter: believedAddresses(neighborhood, transports) },
     services: servicesOf(kads, deps, { upnp }),
   })
   keyring?.apply()
@@ -131,11 +132,7 @@ export async function createNode(
   const { gossip } = services
   const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
   await checkInternals({ logger: node.logger, upgrader: components.upgrader, kads: dhts.map(({ kad }) => kad), gossip })
-  for (const { kad } of dhts) {
-    acceptAllMultihashes(kad.rpc)
-    skipRepeatedPeers(kad.network, deps.clock)
-    if (keyring) limitRoutingTable({ node: node as unknown as Libp2p, clock: deps.clock }, kad)
-  }
+  for (const dht of dhts) adjustDht({ node: node as unknown as Libp2p, neighborhood, clock: deps.clock }, dht)
   return {
     node: node as unknown as Libp2p,
     gossip,
@@ -151,6 +148,30 @@ export async function createNode(
       transports.tell(addresses)
       return pushAddresses(node as unknown as Libp2p)
     },
+  }
+}
+
+function adjustDht(deps: { node: Libp2p; neighborhood: Neighborhood; clock: Clock }, dht: DhtNetwork): void {
+  acceptAllMultihashes(dht.kad.rpc)
+  if (dht.protocol !== privateDhtProtocol) return void fitToOpenNetwork(deps, dht)
+
+  skipRepeatedPeers(dht.kad.network, deps.clock)
+  limitRoutingTable(deps, dht.kad)
+}
+
+// libp2p measures an address's age from when it was first seen, so by default a DHT server forgets a provider's
+// addresses after an hour even while it is connected. The datastore limits the number of peers instead.
+const lastingPeers = { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY }
+
+/** Keeps the private addresses of a connected stranger out of the peer store, from which they would be dialed later. */
+function believedAddresses(
+  neighborhood: Neighborhood,
+  { made }: ReturnType<typeof createTransports>,
+): (peer: Connection['remotePeer'], address: Multiaddr) => boolean {
+  return (peer, address) => {
+    const connections = made().components.connectionManager.getConnections(peer)
+    const sources = connections.map(({ remoteAddr }) => remoteAddr)
+    return sources.length === 0 || neighborhood.believes(address, sources)
   }
 }
 
@@ -245,14 +266,13 @@ const privateKads: KadInit[] = [
 const openKads: KadInit[] = [
   {
     ...localKad,
-    alpha: networkLimits.openDhtQuestionsMax,
-    protocol: '/ipfs/lan/kad/1.0.0',
+    protocol: lanDhtProtocol,
     datastorePrefix: '/lan-dht',
     logPrefix: 'libp2p:lan-dht',
     metricsPrefix: 'libp2p_lan_dht',
   },
   // The public DHT switches to server mode once this peer has a public address.
-  { ...anyKad, alpha: networkLimits.openDhtQuestionsMax, protocol: '/ipfs/kad/1.0.0', datastorePrefix: '/dht' },
+  { ...anyKad, protocol: '/ipfs/kad/1.0.0', datastorePrefix: '/dht' },
 ]
 
 const gossipOptions = {

@@ -42,6 +42,8 @@ interface Answer extends DialBackResult {
   dueMs: number
   /** Failures in a row. */
   failures: number
+  /** A stranger has not repeated its check. The result counts only while no peer has a current one. */
+  isOutdated: boolean
 }
 
 export class Reachability extends WakeableWorker {
@@ -68,7 +70,12 @@ export class Reachability extends WakeableWorker {
   }
 
   get results(): DialBackResult[] {
-    return [...this.#answers.values()]
+    const current = this.#current
+    return current.length > 0 ? current : [...this.#answers.values()]
+  }
+
+  get #current(): Answer[] {
+    return [...this.#answers.values()].filter(({ isOutdated }) => !isOutdated)
   }
 
   get clocksAheadMs(): number[] {
@@ -114,7 +121,7 @@ export class Reachability extends WakeableWorker {
   // public networks first. Several peers of one network add no information, and must not fill all slots.
   #toAsk(open: ReadonlyMap<PeerId, Connection>): Connection[] {
     const { clock, canDialBack } = this.#deps
-    const answered = this.#answers.size
+    const answered = this.#current.length
     const due = [...open].filter(([peer]) => (this.#answers.get(peer)?.dueMs ?? Infinity) <= clock.monotonicMs())
     const fresh = [...open]
       .filter(([peer]) => !this.#answers.has(peer) && !this.#busy.has(peer) && canDialBack(peer))
@@ -136,15 +143,12 @@ export class Reachability extends WakeableWorker {
   }
 
   async #ask(connection: Connection, addresses: string[], signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#deps
+    const { strangers, clock, log } = this.#deps
     const peer = remotePeerOf(connection)
+    const limitMs = strangers ? networkTimes.autonatMs : networkTimes.dialBackMs
     try {
       const ask = (each: AbortSignal) => this.#deps.ask(connection, addresses, each)
-      const {
-        observed: seen,
-        worked,
-        nowMs,
-      } = await withDeadline(clock, networkTimes.dialBackMs, `asking ${peer}`, ask, { signal })
+      const { observed: seen, worked, nowMs } = await withDeadline(clock, limitMs, `asking ${peer}`, ask, { signal })
       if (worked.length === 0 && isOverloaded(connection)) throw new Error('one of the two peers is overloaded')
 
       // A peer on our own IPv6 network sees a public address without crossing the firewall, so count it as local.
@@ -153,7 +157,7 @@ export class Reachability extends WakeableWorker {
       const failures = worked.length > 0 ? 0 : (before?.failures ?? 0) + 1
       const waitMs = failures === 0 ? networkTimes.reachEveryMs : retryDelayMs(failures)
       const aheadMs = nowMs === undefined ? undefined : nowMs - clock.nowMs()
-      const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures }
+      const known = { aheadMs, dueMs: clock.monotonicMs() + waitMs, failures, isOutdated: false }
       // Keep the previous result on the first failure after a success, which may only mean that a machine was busy.
       // Otherwise this peer would stop relaying, and all peers that use it would look for other relays.
       const isFirstFailure = failures === 1 && before !== undefined && before.worked.length > 0
@@ -161,12 +165,15 @@ export class Reachability extends WakeableWorker {
     } catch (error) {
       if (signal.aborted) return
       log.debug(`${peer} did not complete a check of whether this peer is reachable: ${sentenceOf(error)}`)
-      if (codeOf(error) === 'TIMED_OUT' && !this.#deps.strangers)
+      if (codeOf(error) === 'TIMED_OUT' && !strangers)
         this.#sparingUntilMs = clock.monotonicMs() + networkTimes.reachRetryMs
 
       const answer = this.#answers.get(peer)
-      if (answer) answer.dueMs = clock.monotonicMs() + retryDelayMs(answer.failures + 1)
-      else this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
+      if (!answer) return void this.#busy.set(peer, clock.monotonicMs() + networkTimes.dialBackBusyMs)
+
+      const waitMs = answer.isOutdated ? networkTimes.reachEveryMs : retryDelayMs(answer.failures + 1)
+      answer.dueMs = clock.monotonicMs() + waitMs
+      answer.isOutdated = strangers
     }
   }
 

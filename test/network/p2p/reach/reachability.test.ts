@@ -1,10 +1,12 @@
 // Which peers are asked to dial back, and the resulting verdict. The connections are fakes that answer immediately.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { streamPair } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
+import { sleep } from '../../../../src/base/clock.ts'
 import { varintBytes } from '../../../../src/base/frames.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { WorkerLoop } from '../../../../src/base/worker.ts'
@@ -149,4 +151,32 @@ test('a dial-back that fails under overload is no verdict, and is repeated only 
   await clock.advance(networkTimes.dialBackBusyMs)
   await reachability.step(signal)
   assert.equal(reachability.verdict, 'undialable')
+})
+
+test('a closed port is noticed although Kubo takes 15 s, and earlier witnesses refuse to check again', async () => {
+  const clock = new VirtualClock()
+  const address = '/ip4/198.51.100.7/tcp/4101'
+  const ways = Array.from({ length: 12 }, (_, at) => wayTo(`11.${at}.0.2`, {}, []))
+  const witnesses = new Set()
+  let isOpen = true
+
+  const ask = async (way, _, signal) => {
+    if (isOpen) witnesses.add(way)
+    else if (witnesses.has(way)) throw new Error('refused')
+    else await sleep(clock, 15_200, signal)
+    return { observed: '198.51.100.7', worked: isOpen ? [address] : [] }
+  }
+  const confirmed = []
+  const deps = { candidates: () => [address], connections: () => ways, canDialBack: () => true, onChange() {} }
+  const reachability = new Reachability({ ...deps, ask, strangers: true, confirmed, clock, log: silentLog })
+  const step = () => clock.until(reachability.step(new AbortController().signal))
+
+  await step()
+  assert.deepEqual([reachability.verdict, confirmed.length], ['dialable', 1])
+
+  isOpen = false
+  await clock.advance(networkTimes.reachEveryMs)
+  await step()
+  await step()
+  assert.deepEqual([reachability.verdict, confirmed.length], ['undialable', 0])
 })

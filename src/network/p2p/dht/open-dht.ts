@@ -1,0 +1,132 @@
+// Fits a kad-dht to the open network. kad-dht still encodes, sends and serves all messages, but lookup.ts decides whom
+// its lookups ask. Only the servers that are asked are stored and dialed, and the DHT of the local network is closed to
+// strangers, as the IPFS specification requires.
+
+import type { Libp2p, PeerId as Libp2pPeerId, PeerInfo } from '@libp2p/interface'
+import type { QueryEvent } from '@libp2p/kad-dht'
+import { isPrivate } from '@libp2p/utils'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { textOf } from '../../../base/bytes.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { sha256 } from '../../../core/block.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Searching } from '../../../core/ports.ts'
+import { relayOfAddress } from '../addresses.ts'
+import { NetError } from '../errors.ts'
+import type { Kad, KadQuery } from '../libp2p/internals.ts'
+import type { Neighborhood } from '../neighborhood.ts'
+import { plainPeerId } from '../peer-id.ts'
+import type { Positioned } from './lookup.ts'
+import { limitRoutingTable } from './routing-table.ts'
+import { type LookupDeps, LookupRun } from './run-lookup.ts'
+import { SilentServers } from './silent-servers.ts'
+
+export const lanDhtProtocol = '/ipfs/lan/kad/1.0.0'
+
+interface OpenDhtDeps {
+  node: Libp2p
+  neighborhood: Neighborhood
+  clock: Clock
+}
+
+interface Server extends Positioned, PeerInfo {}
+
+type Parts = OpenDhtDeps & { kad: Kad; isLan: boolean; silent: SilentServers }
+
+/** Applies for the lifetime of the node. */
+export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Kad; protocol: string }): void {
+  const { node, neighborhood, clock } = deps
+  const isLan = protocol === lanDhtProtocol
+  const admits = (peer: Libp2pPeerId): boolean =>
+    node.getConnections(peer).some(({ remoteAddr }) => !isLan || neighborhood.isLan(remoteAddr))
+
+  limitRoutingTable({ node, clock, admits }, kad)
+  kad.network.safeDispatchEvent = () => true
+
+  const handle = kad.rpc.handleMessage.bind(kad.rpc)
+  kad.rpc.handleMessage = async (peer, message) => {
+    if (isLan && !admits(peer)) throw new NetError('OTHER_NETWORK', 'the remote peer is not on the local network')
+    return await handle(peer, message)
+  }
+
+  const silent = new SilentServers(clock)
+  node.addEventListener('peer:connect', ({ detail }) => silent.delete(nameOf(detail)))
+  kad.queryManager.run = (key, query, options = {}) => lookUp({ ...deps, kad, isLan, silent }, { key, query }, options)
+}
+
+function lookUp(
+  parts: Parts,
+  { key, query }: { key: Uint8Array; query: KadQuery },
+  options: Searching,
+): AsyncGenerator<QueryEvent> {
+  const { node, kad, silent, clock } = parts
+  const isConnected = ({ id }: Server): boolean => node.getConnections(id).length > 0
+  const named = new Map<string, Server>()
+
+  const ask: LookupDeps<Server, QueryEvent>['ask'] = async (server, { signal, path: index, emit }) => {
+    const { id, multiaddrs, position: peerKadId } = server
+    if (!isConnected(server)) await node.peerStore.merge(id, { multiaddrs }, { signal })
+
+    let closer: PeerInfo[] | undefined
+    const path = { index, queued: 0, running: 0, total: 0 }
+    for await (const event of query({ key, peer: server, peerKadId, path, signal })) {
+      const believed = believedPart(parts, event, options)
+      if (believed.name === 'PEER_RESPONSE') closer = believed.closer
+      emit(believed)
+    }
+    if (!closer) throw new NetError('STREAM_BROKEN', 'the server gave no answer')
+
+    kad.routingTable.queueRoutingTableUpdate(id)
+    return closer.flatMap((info) => serverOf(parts, info, named) ?? [])
+  }
+
+  const known = Array.from(kad.routingTable.kb.toIterable(), ({ peerId: id, kadId }) => {
+    const server = { id, multiaddrs: [], name: nameOf(id), position: kadId }
+    named.set(server.name, server)
+    return server
+  })
+  return new LookupRun({ ask, isConnected, silent, clock }, sha256(key), known).events(options)
+}
+
+/** Removes from an event the addresses that its sender cannot vouch for, and the providers that the caller skips. */
+function believedPart({ node, neighborhood }: Parts, event: QueryEvent, { skips }: Searching): QueryEvent {
+  if (event.name !== 'PEER_RESPONSE' && event.name !== 'FINAL_PEER') return event
+
+  const sources = node.getConnections(event.from).map(({ remoteAddr }) => remoteAddr)
+  const believed = ({ id, multiaddrs }: PeerInfo): PeerInfo => ({
+    id,
+    multiaddrs: multiaddrs
+      .slice(0, limits.addressesPerPeerMax)
+      .filter((one) => one.bytes.byteLength <= limits.addressCharactersMax && neighborhood.believes(one, sources)),
+  })
+  if (event.name === 'FINAL_PEER') return { ...event, peer: believed(event.peer) }
+
+  const providers = event.providers.filter(({ id }) => !skips?.(plainPeerId(id))).slice(0, limits.providersMax)
+  // A server may add the very peer that is looked for to its nearest ones.
+  const closer = event.closer.slice(0, limits.dhtReplicas + 1)
+  return { ...event, closer: closer.map(believed), providers: providers.map(believed) }
+}
+
+/** Undefined if the server cannot be dialed in this DHT. Addresses from several answers add up. */
+function serverOf(parts: Parts, { id, multiaddrs }: PeerInfo, named: Map<string, Server>): Server | undefined {
+  const name = nameOf(id)
+  const server = named.get(name) ?? { id, multiaddrs: [], name, position: sha256(id.toMultihash().bytes) }
+  named.set(name, server)
+
+  const further = multiaddrs.filter((one) => !server.multiaddrs.some((known) => known.equals(one)))
+  const addresses = [...server.multiaddrs, ...further.filter((one) => isServerAddress(parts, one))]
+  server.multiaddrs = addresses.slice(0, limits.addressesPerPeerMax)
+
+  return addresses.length > 0 && !id.equals(parts.node.peerId) ? server : undefined
+}
+
+function isServerAddress({ isLan, neighborhood }: Parts, address: Multiaddr): boolean {
+  if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr')) return false
+  if (relayOfAddress(address)) return false
+  return isLan ? neighborhood.isLan(address) : !isPrivate(address)
+}
+
+/** Cheaper than the text form. */
+function nameOf(id: Libp2pPeerId): string {
+  return textOf(id.toMultihash().bytes)
+}

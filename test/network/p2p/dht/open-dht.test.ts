@@ -1,0 +1,69 @@
+// Strangers stay out of the DHT of the local network, and the private addresses that they name are not dialed.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { multiaddr } from '@multiformats/multiaddr'
+import { sha256 } from '../../../../src/core/block.ts'
+import { fitToOpenNetwork, lanDhtProtocol } from '../../../../src/network/p2p/dht/open-dht.ts'
+import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { Neighborhood } from '../../../../src/network/p2p/neighborhood.ts'
+import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
+import { VirtualClock } from '../../../twins/clock.ts'
+
+const clock = new VirtualClock()
+const neighborhood = new Neighborhood({ clock, interfaces: () => ['127.0.0.1/8', '192.168.1.7/24'] })
+const newId = () => libp2pPeerId(peerIdOf(newIdentity()))
+const at = (ip) => multiaddr(`/ip4/${ip}/tcp/4001`)
+const ipsOf = ({ multiaddrs }) => multiaddrs.map((address) => address.getComponents()[0].value)
+const named = ['11.2.0.2', '10.9.0.2', '192.168.1.8', '127.0.0.1']
+
+/** A mock of kad-dht that is connected to one server, which names a peer at all kinds of addresses. */
+async function connectedTo(ip, protocol) {
+  const peerId = newId()
+  const contact = { peerId, kadId: sha256(peerId.toMultihash().bytes) }
+  const dialed = []
+  const node = {
+    peerId: newId(),
+    getConnections: (peer) => (peer === peerId ? [{ remoteAddr: at(ip) }] : []),
+    peerStore: { merge: async (_, info) => dialed.push(...ipsOf(info)) },
+    addEventListener: () => {},
+  }
+  const routingTable = { kb: { toIterable: () => [contact] }, safeDispatchEvent() {}, queueRoutingTableUpdate() {} }
+  const kad = { routingTable, network: {}, queryManager: {}, rpc: { handleMessage: async () => true } }
+  fitToOpenNetwork({ node, neighborhood, clock }, { kad, protocol })
+
+  const others = [{ id: newId(), multiaddrs: named.map(at) }]
+  async function* query({ peer }) {
+    if (peer.id === peerId) yield { name: 'PEER_RESPONSE', from: peerId, closer: others, providers: others }
+  }
+  const [answer] = await Array.fromAsync(kad.queryManager.run(Uint8Array.of(1), query))
+
+  const isServed = await kad.rpc.handleMessage(peerId, {}).catch(() => false)
+  return { isAdmitted: await routingTable.kb.verify(contact), isServed, dialed, provider: ipsOf(answer.providers[0]) }
+}
+
+test('a stranger takes part in the public DHT only', async () => {
+  assert.partialDeepStrictEqual(await connectedTo('11.1.0.2', lanDhtProtocol), { isAdmitted: false, isServed: false })
+  assert.deepEqual(await connectedTo('11.1.0.2', '/ipfs/kad/1.0.0'), {
+    isAdmitted: true,
+    isServed: true,
+    dialed: ['11.2.0.2'],
+    provider: ['11.2.0.2', '192.168.1.8'],
+  })
+})
+
+test('a neighbor on the LAN, in a VPN or in Docker may name private addresses', async () => {
+  for (const ip of ['192.168.1.9', '100.64.0.9', '172.17.0.2'])
+    assert.deepEqual(await connectedTo(ip, lanDhtProtocol), {
+      isAdmitted: true,
+      isServed: true,
+      dialed: named.slice(1),
+      provider: named,
+    })
+})
+
+test('the same holds for hubs', () => {
+  const believed = (url) => named.filter((ip) => neighborhood.believesHub(`${at(ip)}`, url))
+  for (const url of ['http://localhost:8101', 'http://10.0.0.1', 'http://[fd00::1]'])
+    assert.deepEqual(believed(url), named)
+  assert.deepEqual(believed('https://router.test'), ['11.2.0.2', '192.168.1.8'])
+})
