@@ -53,6 +53,9 @@ function lean(secured: SecuredConnection): SecuredConnection {
   const records = recordsOf(secured)
   if (!records) return secured
   const opener = new MessageDecrypter(records.handshake)
+  // Part of a message may have arrived together with the end of the handshake.
+  opener.open(records.decoder.buffer!.slice())
+
   records.decoder = { decode: (bytes) => [opener.open(bytes)] }
   records.decrypt = (opened) => opened
   return secured

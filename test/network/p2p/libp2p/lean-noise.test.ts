@@ -12,12 +12,13 @@ import { AesDirection } from '../../../../src/network/p2p/libp2p/aes-records.ts'
 import { rawStream } from '../../../../src/network/p2p/libp2p/internals.ts'
 import { leanNoise } from '../../../../src/network/p2p/libp2p/lean-noise.ts'
 
+async function encrypter(offersAes) {
+  const upgrader = { getStreamMuxers: () => new Map([['/yamux/1.0.0', {}]]) }
+  const components = { privateKey: await generateKeyPair('Ed25519'), logger: defaultLogger(), upgrader }
+  return leanNoise({ offersAes })(components as unknown as NoiseComponents)
+}
+
 async function securedPair([dialerOffers, listenerOffers] = [false, false]) {
-  const encrypter = async (offersAes) => {
-    const upgrader = { getStreamMuxers: () => new Map([['/yamux/1.0.0', {}]]) }
-    const components = { privateKey: await generateKeyPair('Ed25519'), logger: defaultLogger(), upgrader }
-    return leanNoise({ offersAes })(components as unknown as NoiseComponents)
-  }
   const [dialer, listener] = multiaddrConnectionPair()
   const [out, inn] = await Promise.all([
     (await encrypter(dialerOffers)).secureOutbound(dialer),
@@ -143,4 +144,31 @@ test('AES repeats no key stream when it changes its key, and refuses a repeated 
   assert.equal(new Set(sealed.map((one) => one.join())).size, 10)
   for (const one of sealed) assert.ok(bytes.equals(receiving.open(one).subarray()))
   assert.throws(() => receiving.open(sealed[1]))
+})
+
+test('a message whose beginning arrives with the end of the handshake is not lost', async () => {
+  for (const missingBytes of [0, 1, 10, 22]) {
+    const [dialer, listener] = multiaddrConnectionPair()
+    const deliver = rawStream(listener).onData.bind(listener)
+    const held = []
+    let heldBytes = 0
+
+    const inbound = (await encrypter(false)).secureInbound(listener)
+    const outbound = (await encrypter(false)).secureOutbound(dialer)
+    await once(listener, 'message')
+    rawStream(dialer).sendData = (data) => {
+      held.push(data.slice())
+      heldBytes += data.byteLength
+      return { sentBytes: data.byteLength, canSendMore: true }
+    }
+    const from = (await outbound).connection
+    from.send(Buffer.from('first'))
+
+    const bytes = Buffer.concat(held)
+    deliver(bytes.subarray(0, heldBytes - missingBytes))
+    const to = (await inbound).connection
+    deliver(bytes.subarray(heldBytes - missingBytes))
+
+    assert.equal(to.readBufferLength, 5, `${missingBytes} bytes came later`)
+  }
 })
