@@ -9,3 +9,16 @@ export function withoutPeerId(address: string): string {
 export function isLoopback(address: string): boolean {
   return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
 }
+
+const httpsAddress =
+  /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)(?:\/tcp\/(\d+))?\/(?:https|tls(?:\/sni\/([\w.-]+))?\/http)(?:\/http-path\/([\w.%~-]+))?$/
+
+/** The base URL that a multiaddr such as `/dns4/example.org/tcp/443/tls/http` stands for. Undefined for any other. */
+export function httpsUrlOf(address: string): string | undefined {
+  const [, host, port = '443', name = host, path = ''] = httpsAddress.exec(withoutPeerId(address)) ?? []
+  if (!name) return undefined
+
+  const origin = `https://${name.includes(':') ? `[${name}]` : name}:${port}`
+  const relative = path.replaceAll(/%2f/gi, '/').replace(/^\//, '')
+  return URL.parse(`${origin}/${relative}`)?.href.replace(/\/$/, '')
+}

@@ -1,0 +1,84 @@
+// HTTPS requests to addresses that strangers have named. They never reach this machine or a private network: the check
+// applies to the IP address that is actually dialed, after each DNS lookup and each redirect.
+import { lookup } from 'node:dns/promises'
+import type { IncomingMessage } from 'node:http'
+import type { Agent } from 'node:https'
+import { isIP, type LookupFunction } from 'node:net'
+import type { HttpsGet } from '../../core/ports.ts'
+import { times } from '../../core/times.ts'
+import { NetError } from './errors.ts'
+import { IpNetworks, isLocalIp, machineInterfaces } from './ip.ts'
+
+const redirectsMax = 3
+const redirectStatuses = new Set([301, 302, 303, 307, 308])
+
+/** Ranges that are used inside networks, or that wrap an IPv4 address. */
+const special = new IpNetworks(['192.0.0.0/24', '198.18.0.0/15', '::/96', '64:ff9b:1::/48', '2002::/16', 'fec0::/10'])
+const nat64 = new IpNetworks(['64:ff9b::/96'])
+
+/** `interfaces` are this machine's. Its neighbors have public addresses in IPv6, so those networks are left out too. */
+export function isPublicIp(ip: string, interfaces: readonly string[] = machineInterfaces()): boolean {
+  if (nat64.has(ip)) return isPublicIp(translatedIp(ip), interfaces)
+
+  const own = new IpNetworks(interfaces.map((cidr) => (cidr.includes(':') ? cidr : cidr.replace(/\d+$/, '32'))))
+  return !isLocalIp(ip) && !special.has(ip) && !own.has(ip)
+}
+
+/** The IPv4 address in the last 32 bits. */
+function translatedIp(ip: string): string {
+  const groups = new URL(`https://[${ip}]`).hostname.slice(1, -1).split(':').slice(-2)
+  const values = groups.map((group) => Number.parseInt(group || '0', 16))
+  return values.flatMap((value) => [value >> 8, value & 255]).join('.')
+}
+
+/** Idle connections are reused for a few seconds, and do not keep the process alive. */
+export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): HttpsGet {
+  let agent: Agent | undefined
+
+  const send = (url: URL, accept: string, signal: AbortSignal): Promise<IncomingMessage> => {
+    const host = url.hostname.replace(/^\[|\]$/g, '')
+    if (url.protocol !== 'https:') throw new NetError('DIAL_FAILED', 'it redirects to an address without HTTPS')
+    if (isIP(host) && !isAllowed(host)) throw notPublic(host)
+
+    const https = process.getBuiltinModule('node:https')
+    agent ??= new https.Agent({ keepAlive: true, timeout: times.stallMs, lookup: lookupWithin(isAllowed) })
+
+    const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()
+    const request = https.get(url, { agent, signal, headers: { accept, 'user-agent': 'potluck' } }, resolve)
+    request.on('timeout', () => request.destroy(new NetError('STREAM_BROKEN', `${url.host} did not answer in time`)))
+    request.on('error', reject)
+    return promise
+  }
+
+  return async (address, { accept, signal }) => {
+    let url = new URL(address)
+    for (let redirects = 0; redirects <= redirectsMax; redirects++) {
+      const body = await send(url, accept, signal)
+      const { statusCode: status = 0, headers } = body
+      if (!redirectStatuses.has(status) || !headers.location)
+        return { status, retryAfter: headers['retry-after'], body }
+
+      body.destroy()
+      url = new URL(headers.location, url)
+    }
+    throw new NetError('DIAL_FAILED', `it redirects more than ${redirectsMax} times`)
+  }
+}
+
+function lookupWithin(isAllowed: (ip: string) => boolean): LookupFunction {
+  return (host, options, done) => {
+    lookup(host, { ...options, all: true }).then(
+      (found) => {
+        const allowed = found.filter(({ address }) => isAllowed(address))
+        if (!allowed[0]) done(notPublic(host), [])
+        else if (options.all) done(null, allowed)
+        else done(null, allowed[0].address, allowed[0].family)
+      },
+      (error: Error) => done(error, []),
+    )
+  }
+}
+
+function notPublic(host: string): NetError {
+  return new NetError('DIAL_FAILED', `${host} is a private or local address`)
+}
