@@ -2,6 +2,7 @@
 // at a time over one stream. Blocks are read from the store only when a message is built. While many answers are
 // queued, no more wants are read, and a peer that does not read its answers is dropped. Wants for blocks that we lack
 // are kept, up to a limit, and answered when the block arrives.
+
 import type { CID } from 'multiformats/cid'
 import { abortable, withDeadline } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -23,6 +24,7 @@ import {
   type WantEntry,
   wantPart,
 } from './bitswap-message.ts'
+import { Wantlist } from './bitswap-wants.ts'
 import { ExchangeError } from './errors.ts'
 import { exchangeLimits } from './limits.ts'
 import type { MemoryBudgets } from './memory-budgets.ts'
@@ -61,8 +63,10 @@ export class BitswapPeer {
   readonly #unmet = new Map<string, WantEntry>()
   /** Answers queued for the peer. They hold only CIDs, not block bytes. */
   readonly #answers = new Map<string, Answer>()
-  /** Our unsent wants and cancellations. Only the latest per block is kept, since a message does not preserve order. */
-  readonly #asks = new Map<string, WantEntry>()
+  #wantlist = new Wantlist()
+  /** Whether bytes have arrived since the timer for repeating the wants was set. */
+  #hasHeard = false
+  #cancelRepeat: (() => void) | undefined
   #pumping = false
   #channel: Channel | undefined
   /** Aborted and replaced each time the peer is dropped. */
@@ -102,6 +106,7 @@ export class BitswapPeer {
 
   /** Reports to the suppliers that part of a message has arrived. */
   receiving(bytes: number): void {
+    this.#hasHeard = true
     for (const supplier of this.#suppliers) supplier.reportBytes(bytes)
   }
 
@@ -123,9 +128,7 @@ export class BitswapPeer {
       const waiting = this.#waiting.get(name) ?? { cid, suppliers: new Set() }
       waiting.suppliers.add(supplier)
       this.#waiting.set(name, waiting)
-      const before = this.#asks.get(name)
-      const wantsBlock = type === 'block' || (before?.type === 'block' && !before.cancel)
-      this.#asks.set(name, { cid, cancel: false, type: wantsBlock ? 'block' : 'have', sendDontHave: true })
+      this.#wantlist.add(cid, type)
     }
     this.#pump()
   }
@@ -136,7 +139,7 @@ export class BitswapPeer {
     for (const [name, { cid, suppliers }] of this.#waiting) {
       if (!suppliers.delete(supplier) || suppliers.size > 0) continue
       this.#waiting.delete(name)
-      this.#cancel(name, cid)
+      this.#wantlist.remove(cid, { isReceived: false })
     }
     this.#pump()
   }
@@ -148,7 +151,8 @@ export class BitswapPeer {
     this.#dropped.abort(error)
     this.#dropped = new AbortController()
     this.#answers.clear()
-    this.#asks.clear()
+    this.#wantlist = new Wantlist()
+    this.#repeatWhenSilent()
     for (const name of [...this.#unmet.keys()]) this.#removeUnmet(name)
     this.#channel?.abort(error)
     this.#channel = undefined
@@ -163,11 +167,7 @@ export class BitswapPeer {
     const { cid, have } = item.presence
     const name = keyOfBlock(cid)
     if (have) for (const supplier of this.#waiting.get(name)?.suppliers ?? []) supplier.reportHave(cid)
-    else if (this.#waiting.has(name)) {
-      // Cancel the want, or the peer would keep it and needlessly send the block if it gets it later.
-      this.#cancel(name, cid)
-      await this.#answered(cid, undefined)
-    }
+    else if (this.#waiting.has(name)) await this.#answered(cid, undefined)
   }
 
   #handleWant(want: WantEntry): void {
@@ -196,8 +196,20 @@ export class BitswapPeer {
     if (this.#unmet.delete(name)) this.#deps.unmet.giveBack(this.peer, 1)
   }
 
-  #cancel(name: string, cid: CID): void {
-    this.#asks.set(name, { cid, cancel: true, type: 'block', sendDontHave: false })
+  /** Keeps a timer while any want is listed. */
+  #repeatWhenSilent(): void {
+    if (this.#wantlist.isEmpty) {
+      this.#cancelRepeat?.()
+      this.#cancelRepeat = undefined
+      return
+    }
+
+    this.#cancelRepeat ??= this.#deps.clock.timer(exchangeLimits.bitswapRepeatMs, () => {
+      if (!this.#hasHeard) this.#wantlist.repeat()
+      this.#hasHeard = false
+      this.#cancelRepeat = undefined
+      this.#pump()
+    })
   }
 
   async #answered(cid: CID, bytes: Uint8Array | undefined): Promise<void> {
@@ -208,11 +220,15 @@ export class BitswapPeer {
       return
     }
     this.#waiting.delete(name)
+    this.#wantlist.remove(waiting.cid, { isReceived: bytes !== undefined })
     for (const supplier of waiting.suppliers) await supplier.reportAnswer(waiting.cid, bytes)
   }
 
   #pump(): void {
-    if (this.#pumping || this.#asks.size + this.#answers.size === 0) return
+    this.#wantlist.refill()
+    this.#repeatWhenSilent()
+
+    if (this.#pumping || this.#wantlist.unsent.size + this.#answers.size === 0) return
     this.#pumping = true
     const { signal } = this.#dropped
     this.#sendAll(signal)
@@ -228,7 +244,7 @@ export class BitswapPeer {
 
   async #sendAll(signal: AbortSignal): Promise<void> {
     const { network, clock, held } = this.#deps
-    while (!signal.aborted && this.#asks.size + this.#answers.size > 0) {
+    while (!signal.aborted && this.#wantlist.unsent.size + this.#answers.size > 0) {
       using share = held.outbound.share(this.peer)
       const parts = await this.#nextParts(share, signal)
       this.#room.resolve()
@@ -259,9 +275,9 @@ export class BitswapPeer {
       parts.push(part)
       sizeBytes += part.sizeBytes
     }
-    for (const [name, want] of this.#asks) {
+    for (const [name, want] of this.#wantlist.unsent) {
       if (sizeBytes >= messageBytes) break
-      this.#asks.delete(name)
+      this.#wantlist.unsent.delete(name)
       add(wantPart(want))
     }
     for (const [name, answer] of this.#answers) {

@@ -1,10 +1,22 @@
 // The client side of the block protocol: a supplier for fetches, and a one-off query whether a peer has a block.
+
 import type { CID } from 'multiformats/cid'
 import type { Abortable } from '../../base/abort.ts'
+import type { Clock } from '../../base/clock.ts'
 import { ByteReader } from '../../base/frames.ts'
 import { limits } from '../../core/limits.ts'
 import type { Channel } from '../../core/ports.ts'
-import { encodeQuestion, type Question } from './blocks-protocol.ts'
+import {
+  encodeQuestion,
+  encodeRefusal,
+  encodeSample,
+  type Question,
+  type Referral,
+  type Refusal,
+  referralBase,
+  waitingSign,
+} from './blocks-protocol.ts'
+import { crowdLimits } from './crowd/limits.ts'
 import { ExchangeError } from './errors.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
@@ -21,6 +33,7 @@ export class BlocksSupplier implements Supplier {
   #requests: Asked[] = []
   #answered = 0
   #presences: Presence[] = []
+  #referrals: Referral[] = []
   #closed = false
 
   constructor(channel: Channel, events: SupplierEvents) {
@@ -41,6 +54,10 @@ export class BlocksSupplier implements Supplier {
     }
   }
 
+  refuse(refusal: Refusal): void {
+    this.#channel.write([encodeRefusal(refusal)]).catch((error) => this.#fail(error))
+  }
+
   close(): void {
     this.#closed = true
     this.#channel.abort(new ExchangeError('CLOSED', 'the fetch is over'))
@@ -56,10 +73,22 @@ export class BlocksSupplier implements Supplier {
     try {
       while (!(await reader.atEnd())) {
         const size = await reader.varint()
+        if (size === waitingSign && this.#events.onWaiting) {
+          this.#events.onWaiting()
+          continue
+        }
+
         const asked = this.#requests[this.#answered++]
         if (!asked) throw new ExchangeError('PEER_BROKEN', 'the peer sent data that was not requested')
         const { question, cid } = asked
         if (this.#answered > 1024) this.#forgetAnswered()
+        if (question === 'share' && size >= referralBase) {
+          this.#referrals.push(await readReferral(reader, size))
+          if (reader.buffered === 0) this.#reportReferrals()
+          continue
+        }
+
+        this.#reportReferrals()
         if (size > limits.blockBytesMax + 1)
           throw new ExchangeError('PEER_BROKEN', 'the peer announced a block that is too large')
         if (question === 'have') this.#receivePresence(reader, { cid, sizeBytes: size > 0 ? size - 1 : undefined })
@@ -71,6 +100,11 @@ export class BlocksSupplier implements Supplier {
     } catch (error) {
       this.#fail(error)
     }
+  }
+
+  /** Referrals that arrive together are reported in one call, so that each helper gets one request. */
+  #reportReferrals(): void {
+    if (this.#referrals.length > 0 && !this.#closed) this.#events.onReferrals?.(this.#referrals.splice(0))
   }
 
   /** Buffers the answer to a `have` query, so that answers that arrive together are reported in one call. */
@@ -99,6 +133,40 @@ export class BlocksSupplier implements Supplier {
     if (this.#closed) return
     this.close()
     this.#events.onGone(reason)
+  }
+}
+
+async function readReferral(reader: ByteReader, head: number): Promise<Referral> {
+  const tag = await reader.varint()
+  const depth = await reader.varint()
+  return {
+    tag,
+    depth: Math.min(depth, crowdLimits.depthMax),
+    sizeBytes: Math.min(head - referralBase, limits.blockBytesMax),
+  }
+}
+
+/**
+ * Receives a sample of this size, closes the channel, and returns the milliseconds that the transfer took. The wait for
+ * the first byte counts only in part: it is mostly latency, but a busy peer may read the whole sample at once.
+ */
+export async function timeSample(
+  channel: Channel,
+  bytes: number,
+  options: Abortable & { clock: Clock },
+): Promise<number> {
+  const { clock } = options
+  const reader = new ByteReader((each) => channel.read(each))
+  try {
+    const askedMs = clock.monotonicMs()
+    await channel.write([encodeSample(bytes)], options)
+    await reader.exact(1, options)
+
+    const firstMs = clock.monotonicMs()
+    await reader.exact(bytes - 1, options)
+    return clock.monotonicMs() - firstMs + (firstMs - askedMs) / 4
+  } finally {
+    channel.abort(new ExchangeError('CLOSED', 'the sample has ended'))
   }
 }
 

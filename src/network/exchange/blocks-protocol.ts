@@ -12,18 +12,86 @@
 // CIDs in binary form, one after the other, at most `blocksRequestWantsMax`.
 // Server to client, for every CID in the order in which they were asked: a varint that is 0 if the server does not have
 // the block and its size plus 1 if it does; after a want, the block's bytes follow.
+//
+// A server that also offers `/potluck/crowd/1.0.0` (crowd/crowd.ts) understands three more kinds of frames:
+// - 3, share: a want that may be answered with a referral of three varints: 2^22 plus the size, the tag, the depth.
+// - 4, refuse: three varints (a tag, milliseconds, and 1 if the helper has failed or else 0). It has no answer.
+// - 5, sample: one varint. The answer is that many zeros, with which the client measures the server's speed.
+// The crowd protocol has the same frames, but its server waits for the blocks that it is receiving itself. Meanwhile
+// it sends the varint 2^22 - 1 once a second, so that the client can tell it from a slow or dead server.
 
 import type { CID } from 'multiformats/cid'
-import { frameOf } from '../../base/frames.ts'
+import { frameOf, readVarint, varintBytes } from '../../base/frames.ts'
+import { sha256 } from '../../core/block.ts'
 import { firstCid } from '../../core/cid.ts'
+import { limits } from '../../core/limits.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { ExchangeError } from './errors.ts'
 import { exchangeLimits } from './limits.ts'
 
 export const blocksProtocol = '/potluck/blocks/1.0.0'
+export const crowdProtocol = '/potluck/crowd/1.0.0'
 
-export type Question = 'want' | 'have'
+export type Question = 'want' | 'have' | 'share'
 
-const kinds: Record<Question, number> = { want: 1, have: 2 }
+const kinds: Record<Question, number> = { want: 1, have: 2, share: 3 }
+const refusalKind = 4
+const sampleKind = 5
+
+export interface Referral {
+  /** The helper's `tagOf`. */
+  tag: number
+  /** The number of helpers that the block passes, including this one. */
+  depth: number
+  sizeBytes: number
+}
+
+/** A client's request not to be referred to a helper. */
+export interface Refusal {
+  tag: number
+  forMs: number
+  /** False if the client merely cannot ask the helper. */
+  isSlow: boolean
+}
+
+/** An answer from this value on is a referral. */
+export const referralBase = 2 ** 22
+export const waitingSign = referralBase - 1
+
+/** Stands for a peer in a referral. A client can recognize a peer that it knows, but learns of no new one. */
+export function tagOf(peer: PeerId): number {
+  return Buffer.from(sha256(Buffer.from(peer))).readUInt32BE()
+}
+
+export function encodeReferral({ tag, depth, sizeBytes }: Referral): Uint8Array[] {
+  return [varintBytes(referralBase + sizeBytes), varintBytes(tag), varintBytes(depth)]
+}
+
+export function encodeRefusal({ tag, forMs, isSlow }: Refusal): Uint8Array {
+  return frameOf([refusalKind, tag, forMs, Number(isSlow)].map((value) => varintBytes(value)))
+}
+
+/** Undefined for another kind of frame. Throws if the frame is cut off. */
+export function decodeRefusal(frame: Uint8Array): Refusal | undefined {
+  if (frame[0] !== refusalKind) return undefined
+
+  const tag = readVarint(frame, 1)
+  const forMs = readVarint(frame, tag.next)
+  return { tag: tag.value, forMs: forMs.value, isSlow: readVarint(frame, forMs.next).value === 1 }
+}
+
+export function encodeSample(bytes: number): Uint8Array {
+  return frameOf([varintBytes(sampleKind), varintBytes(bytes)])
+}
+
+/** The requested size. Undefined for another kind of frame. Throws PEER_BROKEN above the size of a block. */
+export function decodeSample(frame: Uint8Array): number | undefined {
+  if (frame[0] !== sampleKind) return undefined
+
+  const { value } = readVarint(frame, 1)
+  if (value > limits.blockBytesMax) throw new ExchangeError('PEER_BROKEN', 'the peer asked for too large a sample')
+  return value
+}
 
 /** A CID in binary form takes 36 bytes with SHA-256 and at most about 200 with an identity hash. */
 const cidBytesMax = 256

@@ -3,7 +3,8 @@
 // requests are no longer read, and the stream eventually times out.
 
 import type { CID } from 'multiformats/cid'
-import type { Clock } from '../../base/clock.ts'
+import { abortable } from '../../base/abort.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { handledElsewhere, missingBlock } from '../../base/failures.ts'
 import { varintBytes } from '../../base/frames.ts'
@@ -11,7 +12,17 @@ import { matches } from '../../core/block.ts'
 import { limits } from '../../core/limits.ts'
 import type { Share } from '../../core/peer-budget.ts'
 import type { BlockStore, Channel } from '../../core/ports.ts'
-import { decodeQuestion, questionBytesMax } from './blocks-protocol.ts'
+import {
+  decodeQuestion,
+  decodeRefusal,
+  decodeSample,
+  encodeReferral,
+  questionBytesMax,
+  waitingSign,
+} from './blocks-protocol.ts'
+import type { Referrer } from './crowd/crowd.ts'
+import { crowdLimits, crowdTimes } from './crowd/limits.ts'
+import type { PassingBlocks } from './crowd/passing-blocks.ts'
 import { Incoming } from './incoming.ts'
 import { exchangeLimits } from './limits.ts'
 import { Loans } from './loans.ts'
@@ -30,8 +41,12 @@ const answerBytes = 256
 
 export interface ServingDeps {
   store: BlockStore
-  /** Returns undefined for a block that the client may not get. Default: the store's `sizeOf`. */
-  sizeOf?: BlockStore['sizeOf']
+  /** False for a block that is reported as missing to this client. */
+  mayGet?: (cid: CID) => boolean
+  /** Returns undefined while this client takes no part in crowds. */
+  referrer?: () => Referrer | undefined
+  /** Given on a stream of the crowd protocol. */
+  recent?: PassingBlocks
   clock: Clock
   held: MemoryBudgets
   upload: Pick<Throttle, 'bytesPerSecond'>
@@ -46,9 +61,20 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   using share = outbound.share(channel.peer)
   using loans = new Loans(deps.store, channel)
   const answers = new Answers(channel, share, loans)
+  const stream: Stream = { answers, loans, gone: channel.gone, isBulk: false, signDueMs: 0 }
   const answer = async (frame: Uint8Array) => {
+    const refusal = decodeRefusal(frame)
+    if (refusal) return deps.referrer?.()?.refuse(refusal)
+
+    const sampleBytes = decodeSample(frame)
+    if (sampleBytes !== undefined) {
+      await answers.reserve(sampleBytes)
+      return await answers.add(sampleBytes, new Uint8Array(sampleBytes))
+    }
+
     const { question, cids } = decodeQuestion(frame)
-    if (question === 'want') return await sendBlocks(cids, deps, answers, loans)
+    if (question === 'want') return await sendBlocks(cids, deps, stream)
+    if (question === 'share') return await shareBlocks([...cids], deps, stream)
     for (const cid of cids) {
       await answers.reserve()
       await answers.add(0, head(sizeFor(deps, cid)))
@@ -68,8 +94,34 @@ export async function serveBlocks(channel: Channel, deps: ServingDeps): Promise<
   }
 }
 
-async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answers, loans: Loans): Promise<void> {
+interface Stream {
+  readonly answers: Answers
+  readonly loans: Loans
+  readonly gone: AbortSignal
+  /** Whether any shared request has been large. */
+  isBulk: boolean
+  /** The earliest time for the next `waitingSign`. */
+  signDueMs: number
+}
+
+/** Like `sendBlocks`, but refers the client to helpers once it has made a large request. */
+async function shareBlocks(cids: CID[], deps: ServingDeps, stream: Stream): Promise<void> {
+  const { blocks, bytes } = crowdLimits.bulk
+  stream.isBulk ||= cids.length >= blocks || cids.reduce((sum, cid) => sum + (sizeFor(deps, cid) ?? 0), 0) >= bytes
+  const referrer = stream.isBulk ? deps.referrer?.() : undefined
+
+  const delayMs = referrer?.delayMs() ?? 0
+  if (delayMs > 0) {
+    await stream.answers.flush()
+    await sleep(deps.clock, delayMs, stream.gone)
+  }
+
+  await sendBlocks(cids, deps, stream, referrer)
+}
+
+async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, stream: Stream, referrer?: Referrer): Promise<void> {
   const { upload, onSent } = deps
+  const { answers, loans } = stream
   const ahead: { size: number | undefined; bytes: Promise<Uint8Array | undefined> }[] = []
   let checks = 0
   const read = (cid: CID, size: number | undefined) => {
@@ -86,18 +138,59 @@ async function sendBlocks(cids: Iterable<CID>, deps: ServingDeps, answers: Answe
     await answers.add(size, head(bytes?.byteLength), bytes)
     if (bytes) onSent(bytes.byteLength)
   }
+  const sendAll = async (): Promise<void> => {
+    while (ahead.length > 0) await sendFirst()
+  }
+
   for (const cid of cids) {
-    const size = sizeFor(deps, cid)
+    const recent = deps.recent && deps.mayGet?.(cid) !== false ? deps.recent : undefined
+    const arrival = recent?.arrival(cid)
+    if (arrival) {
+      await sendAll()
+      await waitFor(arrival, stream, deps)
+    }
+
+    const received = recent?.get(cid)
+    const size = received?.byteLength ?? sizeFor(deps, cid)
+    const referral = size && size >= crowdLimits.blockBytesMin ? referrer?.refer(cid, size) : undefined
+    if (referral) {
+      await sendAll()
+      await answers.reserve()
+      await answers.add(0, ...encodeReferral(referral))
+      continue
+    }
+
     if (ahead.length === concurrentReads) await sendFirst()
     let hasRoom = answers.tryReserve(size)
     for (; !hasRoom && ahead.length > 0; hasRoom = answers.tryReserve(size)) await sendFirst()
     if (!hasRoom) await answers.reserve(size)
-    read(cid, size)
+    if (received) ahead.push({ size, bytes: Promise.resolve(received) })
+    else read(cid, size)
+
     if (upload.bytesPerSecond >= exchangeLimits.readAheadBytesPerSecondMin) continue
-    while (ahead.length > 0) await sendFirst()
+    await sendAll()
     await answers.taken()
   }
-  while (ahead.length > 0) await sendFirst()
+  await sendAll()
+}
+
+/** Waits for a block that this peer is receiving, and keeps telling the client so. */
+async function waitFor(arrival: Promise<void>, stream: Stream, { clock }: ServingDeps): Promise<void> {
+  const { answers, gone } = stream
+  const arrived = arrival.then(() => true)
+
+  for (;;) {
+    if (clock.monotonicMs() >= stream.signDueMs) {
+      stream.signDueMs = clock.monotonicMs() + crowdTimes.signEveryMs
+      await answers.reserve()
+      await answers.add(0, varintBytes(waitingSign))
+    }
+    await answers.flush()
+
+    const due = Promise.withResolvers<boolean>()
+    const cancel = clock.timer(Math.max(1, stream.signDueMs - clock.monotonicMs()), () => due.resolve(false))
+    if (await abortable(Promise.race([arrived, due.promise]), gone).finally(cancel)) return
+  }
 }
 
 /**
@@ -113,8 +206,8 @@ async function detectCorruption(
   if (bytes && !matches(cid, bytes)) await store.get(cid)
 }
 
-function sizeFor({ store, sizeOf }: ServingDeps, cid: CID): number | undefined {
-  return sizeOf ? sizeOf(cid) : store.sizeOf(cid)
+function sizeFor({ store, mayGet }: ServingDeps, cid: CID): number | undefined {
+  return mayGet?.(cid) === false ? undefined : store.sizeOf(cid)
 }
 
 function head(sizeBytes: number | undefined): Uint8Array {

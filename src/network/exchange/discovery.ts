@@ -1,14 +1,16 @@
 // Finds the peers that a fetch may ask. It starts with the hints (here, peers that the caller suggests) and the
 // providers of the root, and repeats that search while the fetch needs more. These peers may have only part of the
 // content: when all of them lack a block, that block is looked up too, and every running member becomes a candidate.
+
 import type { CID } from 'multiformats/cid'
 import { linkedController } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { waitCancelled } from '../../base/failures.ts'
+import { logged, waitCancelled } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
+import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
-import type { FindProviders } from '../../core/ports.ts'
+import type { Dht, FindProviders, Searching } from '../../core/ports.ts'
 import { exchangeLimits } from './limits.ts'
 import type { Want, Wants } from './wants.ts'
 
@@ -17,6 +19,8 @@ export interface SearchContext {
   root: CID
   wants: Wants
   findProviders: FindProviders
+  /** Given only in the open network, where the addresses in a provider record may be outdated. */
+  findAddresses?: Dht['findAddresses']
   members: () => readonly PeerInfo[]
   clock: Clock
   log: Log
@@ -48,6 +52,9 @@ export class Discovery {
    */
   readonly #lookups = new Map<Want, { stop: AbortController; isOver: boolean }>()
   #lookupCount = 0
+  /** The providers whose addresses have been looked up. */
+  readonly #relocated = new Set<PeerId>()
+  #relocating = 0
   readonly #hurry = new AbortController()
 
   constructor(deps: DiscoveryDeps) {
@@ -60,18 +67,51 @@ export class Discovery {
 
   /** Searches for the root's providers, and again with backoff whenever more are needed, until the signal aborts. */
   async run(hints: readonly PeerInfo[]): Promise<void> {
-    const { root, clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
+    const { clock, signal, onSearch, onSearched, needsMore, onRepeat } = this.#deps
     for (const hint of hints) this.#found(hint)
     if (hints.some(({ peer }) => peer !== this.#deps.self)) await this.#waitForHints()
     let pauseMs = 0
     for (let againMs = searchAgainFirstMs; !signal.aborted; againMs = Math.min(againMs * 2, searchAgainMostMs)) {
       onSearch()
-      await this.#search(root, signal)
+      await this.#searchRoot()
       onSearched()
       do await sleep(clock, Math.max(againMs, pauseMs), signal).catch(waitCancelled)
       while (!signal.aborted && !needsMore())
       for (const [want, { isOver }] of this.#lookups) if (isOver) this.#lookups.delete(want)
       pauseMs = onRepeat()
+    }
+  }
+
+  /**
+   * A search ends after `providersMax` providers, all of which may have left. So while more are needed, a repeated
+   * search in the open network first looks for providers that are not known yet.
+   */
+  async #searchRoot(): Promise<void> {
+    const { root, findAddresses, signal } = this.#deps
+    const known = new Set(this.#named)
+
+    const mayBeMore = known.size >= limits.providersMax && known.size < exchangeLimits.providersTriedMax
+    if (findAddresses && mayBeMore) await this.#search(root, signal, (peer) => known.has(peer))
+    if (this.#named.size === known.size) await this.#search(root, signal)
+  }
+
+  /** Looks up the current addresses of providers that could not be reached, once for each. */
+  relocate(unreached: Iterable<PeerId>): void {
+    const { findAddresses, log, signal } = this.#deps
+    if (!findAddresses) return
+
+    const lookUp = async (peer: PeerId): Promise<void> => {
+      for await (const provider of findAddresses(peer, { signal })) this.#found(provider)
+    }
+    for (const peer of unreached) {
+      if (this.#relocating === exchangeLimits.addressLookupsMax) return
+      if (this.#relocated.has(peer)) continue
+
+      this.#relocated.add(peer)
+      this.#relocating++
+      void lookUp(peer)
+        .catch(logged(log, 'look up the addresses of a provider', signal))
+        .finally(() => this.#relocating--)
     }
   }
 
@@ -117,9 +157,9 @@ export class Discovery {
     detach()
   }
 
-  async #search(cid: CID, signal: AbortSignal): Promise<void> {
+  async #search(cid: CID, signal: AbortSignal, skips?: Searching['skips']): Promise<void> {
     try {
-      for await (const provider of this.#deps.findProviders(cid, { signal })) this.#found(provider)
+      for await (const provider of this.#deps.findProviders(cid, { signal, skips })) this.#found(provider)
     } catch (error) {
       if (!signal.aborted) this.#deps.log.debug(`the search for providers of ${cid} failed: ${sentenceOf(error)}`)
     }

@@ -4,18 +4,23 @@
 import type { CID } from 'multiformats/cid'
 import { type Abortable, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
+import { useFallback } from '../../base/failures.ts'
 import type { Log } from '../../base/log.ts'
 import { Scope } from '../../base/scope.ts'
+import { httpsUrlOf } from '../../core/address.ts'
 import { isSealed } from '../../core/block.ts'
 import { restricted } from '../../core/members-only.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type {
   BlockStore,
   BlockWriter,
+  Channel,
   Connected,
+  Dht,
   Fetcher,
   FetchOptions,
   FindProviders,
+  HttpsGet,
   Lease,
   LinksOf,
   Network,
@@ -24,10 +29,13 @@ import { times } from '../../core/times.ts'
 import { Bitswap } from './bitswap.ts'
 import { bitswapProtocol } from './bitswap-message.ts'
 import { askHave } from './blocks-client.ts'
-import { blocksProtocol } from './blocks-protocol.ts'
+import { blocksProtocol, crowdProtocol } from './blocks-protocol.ts'
 import { serveBlocks } from './blocks-server.ts'
+import { Crowd } from './crowd/crowd.ts'
+import { CrowdSupplier } from './crowd/crowd-supplier.ts'
 import { ExchangeError } from './errors.ts'
 import { Session } from './fetch-session.ts'
+import { GatewaySupplier } from './gateway-supplier.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
 import { LastSupplier } from './last-supplier.ts'
 import { exchangeLimits } from './limits.ts'
@@ -36,7 +44,7 @@ import { MovingSupplier } from './moving-supplier.ts'
 import { Pacing } from './pacing.ts'
 import { Siblings } from './siblings.ts'
 import { withStreamSlots } from './stream-slots.ts'
-import type { Supplier, SupplierEvents } from './supplier.ts'
+import type { Seeder, Supplier, SupplierEvents } from './supplier.ts'
 import { Throttle } from './throttle.ts'
 import { type Throttles, throttledNetwork } from './throttled-network.ts'
 
@@ -45,6 +53,9 @@ export interface ExchangeDeps {
   store: BlockStore
   linksOf: LinksOf
   findProviders: FindProviders
+  /** Given only in the open network, as is `https`. */
+  findAddresses?: Dht['findAddresses']
+  https?: HttpsGet | undefined
   /** The members that are believed to be running. A fetch asks them for blocks that none of its suppliers has. */
   members?: () => readonly PeerInfo[]
   /** Returns false while connected peers would not answer this peer. For example, members do not answer a hub. */
@@ -94,26 +105,32 @@ export async function openExchange(given: ExchangeDeps, options: ExchangeOptions
     status.bytesSent += bytes
   }
   const { isBlind = () => false, mayServe = () => true } = given
+  const withoutBlind = restricted(network, (peer) => !isBlind(peer))
+  const crowd = scope.use(new Crowd(given.clock))
   const bitswap = scope.use(
     await Bitswap.open({
       ...deps,
-      network: restricted(network, (peer) => !isBlind(peer)),
+      network: withoutBlind,
       held,
       onSent: (_peer, bytes) => onSent(bytes),
     }),
   )
   const serving = (peer: PeerId) => {
     const mayGet = (cid: CID): boolean => mayServe(cid) && (!isBlind(peer) || isSealed(cid))
-    const sizeOf = (cid: CID) => (mayGet(cid) ? deps.store.sizeOf(cid) : undefined)
-    return { ...deps, held, onSent, sizeOf }
+    const referrer = () => (isBlind(peer) || isBlind(network.self) ? undefined : crowd.referrerFor(peer))
+    return { ...deps, held, onSent, mayGet, referrer }
   }
   const handling = { streamsMax: exchangeLimits.blocksStreamsMax }
   scope.defer(await network.handle(blocksProtocol, handling, (channel) => serveBlocks(channel, serving(channel.peer))))
+
+  const help = (channel: Channel) => serveBlocks(channel, { ...serving(channel.peer), recent: crowd.recent })
+  scope.defer(await withoutBlind.handle(crowdProtocol, handling, help))
+
   const pacing = new Pacing(deps, { bytesPerSecond: options.backgroundRate })
-  return new Exchange({ ...deps, pacing }, bitswap, status, scope.move())
+  return new Exchange({ ...deps, pacing, crowd }, bitswap, status, scope.move())
 }
 
-type Parts = ExchangeDeps & Throttles & { pacing: Pacing }
+type Parts = ExchangeDeps & Throttles & { pacing: Pacing; crowd: Crowd }
 
 export class Exchange implements Fetcher, AsyncDisposable {
   readonly lastSupplier: LastSupplier
@@ -139,9 +156,9 @@ export class Exchange implements Fetcher, AsyncDisposable {
         connect: (peer, events) => {
           // Use only peers that `askConnected` would ask. One check is enough: the oldest connections are listed first,
           // so a peer stays within the first `askedPeersMax` while its stream is open.
-          const asked = deps.network.connected().slice(0, exchangeLimits.askedPeersMax)
+          const asked = askedOf(deps.network.connected())
           const found = asked.find((one) => one.peer === peer && one.protocols.includes(blocksProtocol))
-          return found && this.#connect(found, events, {})
+          return found && this.#connect(found, this.#counting(events), {})
         },
       }),
     )
@@ -169,11 +186,12 @@ export class Exchange implements Fetcher, AsyncDisposable {
       linksOf,
       // Encrypted blocks are not announced.
       findProviders: isSealed(root) ? async function* () {} : findProviders,
+      findAddresses: this.#deps.findAddresses,
       members: () => members().filter(({ peer }) => this.#mayAsk(peer, root)),
       connect: async (provider: PeerInfo, events: SupplierEvents, more: Abortable) => {
         if (!this.#mayAsk(provider.peer, root))
           throw new ExchangeError('CLOSED', 'a storage machine exchanges only encrypted blocks')
-        return await this.#connect(provider, events, more)
+        return await this.#connectAnyWay(provider, this.#counting(events), more)
       },
       pacing,
       siblings: this.#siblings,
@@ -190,7 +208,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
   async *askConnected(cid: CID, { signal }: Abortable = {}): AsyncGenerator<PeerInfo> {
     const { network, clock } = this.#deps
     const able = network.connected().filter(({ peer }) => this.#mayAskConnected(peer, cid))
-    const asked = able.slice(0, exchangeLimits.askedPeersMax)
+    const asked = askedOf(able)
     const answers = new Map<PeerId, Promise<{ peer: Connected; has: boolean }>>()
     for (const peer of asked) {
       const question = withDeadline(clock, times.askMs, `asking ${peer.peer}`, (each) => this.#ask(peer, cid, each), {
@@ -242,16 +260,62 @@ export class Exchange implements Fetcher, AsyncDisposable {
     return false
   }
 
-  async #connect(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
-    const counted: SupplierEvents = {
+  /**
+   * The peers to which a seeder may refer this one: only those that a search would ask too. Storage machines take no
+   * part, since they would learn who reads what.
+   */
+  #helpersFor(seeder: PeerId): PeerId[] {
+    const { network, isBlind } = this.#deps
+    const takesPart = ({ peer, protocols }: Connected): boolean => protocols.includes(crowdProtocol) && !isBlind?.(peer)
+
+    const connected = network.connected()
+    if (isBlind?.(network.self) || !connected.some((one) => one.peer === seeder && takesPart(one))) return []
+
+    const helpers = askedOf(connected).filter((one) => one.peer !== seeder && !one.relayed && takesPart(one))
+    return helpers.map(({ peer }) => peer)
+  }
+
+  #inCrowd(attach: (events: SupplierEvents) => Seeder, events: SupplierEvents): Supplier {
+    const { network, crowd, clock, log } = this.#deps
+    const helpersFor = (seeder: PeerId): PeerId[] => this.#helpersFor(seeder)
+    const open = (helper: PeerId, options: Abortable): Promise<Channel> =>
+      network.open(helper, [crowdProtocol], options)
+    return new CrowdSupplier({ crowd, helpersFor, open, clock, log }, attach, events)
+  }
+
+  #counting(events: SupplierEvents): SupplierEvents {
+    return {
       ...events,
-      onAnswer: (cid, bytes, memory) => {
+      onAnswer: (cid, bytes, memory, helped) => {
         this.#status.bytesReceived += bytes?.byteLength ?? 0
-        return events.onAnswer(cid, bytes, memory)
+        return events.onAnswer(cid, bytes, memory, helped)
       },
     }
-    const kept = this.#idle.take(provider.peer, counted)
-    if (kept) return kept
+  }
+
+  /** Prefers libp2p, and falls back on the provider's HTTPS addresses. */
+  async #connectAnyWay(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
+    const { https, download, clock } = this.#deps
+    const { peer, addresses } = provider
+    const overLibp2p = (): Promise<Supplier> => this.#connect(provider, events, { signal, joinsCrowds: true })
+    if (!https || !addresses.some(httpsUrlOf)) return await overLibp2p()
+
+    const urls = addresses.flatMap((address) => httpsUrlOf(address) ?? [])
+    const supplier = urls.length < addresses.length ? await overLibp2p().catch(useFallback) : undefined
+    return supplier ?? new GatewaySupplier({ https, download, clock }, { peer, urls }, events)
+  }
+
+  async #connect(
+    provider: PeerInfo,
+    events: SupplierEvents,
+    { signal, joinsCrowds = false }: Abortable & { joinsCrowds?: boolean },
+  ): Promise<Supplier> {
+    const use = (attach: (events: SupplierEvents) => Seeder): Supplier =>
+      joinsCrowds ? this.#inCrowd(attach, events) : attach(events)
+
+    const kept = this.#idle.take(provider.peer)
+    if (kept) return use(kept)
+
     const { network, clock } = this.#deps
     const open = (protocols: string[], more: Abortable) =>
       withDeadline(
@@ -264,11 +328,24 @@ export class Exchange implements Fetcher, AsyncDisposable {
     const channel = await open([blocksProtocol, bitswapProtocol], { signal })
     const reopen = (more: Abortable) => open([blocksProtocol], more)
     if (channel.protocol === blocksProtocol)
-      return this.#idle.lend(new MovingSupplier({ network, reopen }, channel, counted))
+      return use((each) => this.#idle.lend(new MovingSupplier({ network, reopen }, channel, each)))
     // This stream only served to negotiate the protocol. Bitswap uses one shared stream for all fetches.
     channel.abort(new ExchangeError('CLOSED', 'this stream was needed only to negotiate the protocol'))
-    return this.#bitswap.supplier(provider.peer, counted)
+    return this.#bitswap.supplier(provider.peer, events)
   }
+}
+
+/**
+ * The connected peers that may learn what this one wants. potluck peers come first, because in the open network most
+ * connections lead to DHT servers.
+ */
+function askedOf(connected: readonly Connected[]): readonly Connected[] {
+  if (connected.length <= exchangeLimits.askedPeersMax) return connected
+
+  const { own = [], other = [] } = Object.groupBy(connected, ({ protocols }) =>
+    protocols.includes(blocksProtocol) ? 'own' : 'other',
+  )
+  return [...own, ...other].slice(0, exchangeLimits.askedPeersMax)
 }
 
 /** A writer that discards all blocks. */

@@ -18,12 +18,15 @@ export interface FetchFailure {
   lackers: readonly PeerId[]
   /** The providers that failed since the last search, each with the reason. */
   failed: string[]
+  /** How many of those could not even be connected to. */
+  unreached: number
   /** The last supplier that was lost, with the reason. */
   lost: string | undefined
   report: FetchReport
 }
 
-export function noProvidersError({ cid, want, lines, lackers, failed, lost, report }: FetchFailure): ExchangeError {
+export function noProvidersError(failure: FetchFailure): ExchangeError {
+  const { cid, want, lines, lackers, failed, unreached, lost, report } = failure
   const wrong = lines.flatMap((peer) => (want?.wrongAt.has(peer) ? [`${peer}: ${want.wrongAt.get(peer)}`] : []))
   const lacking = lackers.length - wrong.length
   const silent = lines.filter((peer) => !lackers.includes(peer))
@@ -31,7 +34,10 @@ export function noProvidersError({ cid, want, lines, lackers, failed, lost, repo
   const counts: [count: number, what: string][] = [
     [lacking, lacking === 1 ? 'lacks it' : 'lack it'],
     [silent.length, `sent nothing (${silent.slice(0, 3).join(', ')})`],
-    [useless.length, `failed (${useless.slice(0, 3).join('; ')})`],
+    [
+      useless.length,
+      `${unreached === useless.length ? 'could not be reached' : 'failed'} (${useless.slice(0, 3).join('; ')})`,
+    ],
   ]
   const told = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`)
   const found = lacking + silent.length + useless.length

@@ -32,7 +32,7 @@ import { readLocalBlock } from './local.ts'
 import type { Pace, Pacing } from './pacing.ts'
 import { type Kept, type Sibling, type Siblings, Unflushed } from './siblings.ts'
 import { StallTracker } from './stall-tracker.ts'
-import type { Presence, Supplier, SupplierEvents } from './supplier.ts'
+import type { Helped, Presence, Supplier, SupplierEvents } from './supplier.ts'
 import { SupplierWindow } from './supplier-window.ts'
 import { Suppliers } from './suppliers.ts'
 import { FetchTally } from './tally.ts'
@@ -300,7 +300,8 @@ export class Session implements FetchSession {
     window: SupplierWindow,
     cid: CID,
     bytes: Uint8Array | undefined,
-    memory: LentMemory | undefined,
+    memory?: LentMemory,
+    helped?: Helped,
   ): Promise<void> {
     const { peer } = window.supplier
     if (this.#stop.signal.aborted || !this.#suppliers.has(window)) return
@@ -316,7 +317,7 @@ export class Session implements FetchSession {
     }
     let block: Block
     try {
-      block = Block.verify(cid, bytes, memory)
+      block = helped?.block ?? Block.verify(cid, bytes, memory)
     } catch (error) {
       this.#stalls.discardPartialBlock(peer)
       this.#wants.wrong(peer, cid, sentenceOf(error))
@@ -324,9 +325,10 @@ export class Session implements FetchSession {
       this.#suppliers.drop(window, sentenceOf(error))
       return
     }
+    const from = helped?.from ?? peer
     const isFirst = this.#wants.received(cid)
     window.received(bytes.byteLength, { isFirst })
-    if (isFirst) await Promise.all([...this.#deps.siblings.share(block, peer), this.#take(block, peer)])
+    if (isFirst) await Promise.all([...this.#deps.siblings.share(block, from), this.#take(block, from)])
     this.#sendRequests(window)
   }
 
@@ -361,7 +363,7 @@ export class Session implements FetchSession {
     const { signal } = this.#stop
     let window: SupplierWindow | undefined
     const events: SupplierEvents = {
-      onAnswer: (cid, bytes, memory) => (window ? this.#onAnswer(window, cid, bytes, memory) : undefined),
+      onAnswer: (...answer) => window && this.#onAnswer(window, ...answer),
       onPresence: (answers) => window && this.#onPresence(window, answers),
       // Only raw blocks use reusable buffers, because the links decoded from other blocks point into their bytes.
       lend: (cid, sizeBytes) => (cid.code === codecs.raw ? this.#deps.writer.lend?.(sizeBytes) : undefined),

@@ -6,7 +6,7 @@ import { Lru } from '../../base/lru.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { exchangeLimits } from './limits.ts'
 import type { MovingSupplier } from './moving-supplier.ts'
-import type { Supplier, SupplierEvents } from './supplier.ts'
+import type { Seeder, SupplierEvents } from './supplier.ts'
 
 export class IdleSuppliers implements Disposable {
   readonly #clock: Clock
@@ -31,20 +31,25 @@ export class IdleSuppliers implements Disposable {
     if (supplier) this.#close(supplier)
   }
 
-  take(peer: PeerId, events: SupplierEvents): Supplier | undefined {
+  /** Returns a function that hands an idle stream to a fetch. It must be called at once. */
+  take(peer: PeerId): ((events: SupplierEvents) => Seeder) | undefined {
     const supplier = [...this.#idle.keys()].findLast((idle) => idle.peer === peer)
     if (!supplier) return undefined
+
     this.#remove(supplier)
-    supplier.handTo(events)
-    return this.lend(supplier)
+    return (events) => {
+      supplier.handTo(events)
+      return this.lend(supplier)
+    }
   }
 
   /** Wraps a supplier for one fetch. Its `close` detaches that fetch and may keep the stream for reuse. */
-  lend(supplier: MovingSupplier): Supplier {
+  lend(supplier: MovingSupplier): Seeder {
     let lent: MovingSupplier | undefined = supplier
     return {
       peer: supplier.peer,
-      ask: (cids) => lent?.ask(cids),
+      ask: (cids, question) => lent?.ask(cids, question),
+      refuse: (refusal) => lent?.refuse(refusal),
       query: (cids) => lent?.query(cids),
       close: () => {
         if (lent) this.#keep(lent)

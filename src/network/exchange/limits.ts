@@ -78,6 +78,18 @@ export const exchangeLimits = {
   bitswapMessageBytesMax: 4 * MiB,
   /** Queued answers per Bitswap peer, and also its unmet wants. The same limit as in go-bitswap and Helia. */
   bitswapWantsMax: 1_024,
+  /** Our wants at one Bitswap peer. The margin covers the answered wants that it has not removed yet. */
+  bitswapListedMax: 768,
+  /** Wants are sent again after this long without a byte from the peer. */
+  bitswapRepeatMs: 4_000,
+  /** Concurrent requests of one fetch to a provider that speaks HTTPS. Kubo's figure. */
+  gatewayRequestsMax: 16,
+  /** Bounds the pause that a busy HTTPS provider asks for. */
+  gatewayRetry: { firstMs: 1_000, mostMs: 60_000 },
+  /** Providers that a fetch tries before it may give up. The DHT names those that have left for two more days. */
+  providersTriedMax: 100,
+  /** Unreachable providers whose current addresses one fetch looks up at a time. */
+  addressLookupsMax: 2,
   /** Unmet wants kept for all Bitswap peers, about 600 bytes each. The rest are dropped; peers resend their wants. */
   bitswapUnmetMax: 32_768,
   /** Memory for all peers' unhandled messages, and the same again for answers that they have not read. */

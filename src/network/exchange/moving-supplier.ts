@@ -6,7 +6,7 @@ import type { Abortable } from '../../base/abort.ts'
 import type { PeerId } from '../../core/peer.ts'
 import type { Channel, Network } from '../../core/ports.ts'
 import { type Asked, BlocksSupplier } from './blocks-client.ts'
-import type { Question } from './blocks-protocol.ts'
+import type { Question, Refusal } from './blocks-protocol.ts'
 import type { Supplier, SupplierEvents } from './supplier.ts'
 
 export interface MovingDeps {
@@ -55,6 +55,10 @@ export class MovingSupplier implements Supplier {
     this.ask(cids, 'have')
   }
 
+  refuse(refusal: Refusal): void {
+    this.#current.refuse(refusal)
+  }
+
   close(): void {
     this.#stopListening()
     this.#stop.abort(new Error('the supplier is closed'))
@@ -70,11 +74,12 @@ export class MovingSupplier implements Supplier {
       const before = this.#current
       this.#current = this.#supplierOn(channel)
       before.close()
-      const open = this.#outstanding.splice(0)
-      for (const question of ['have', 'want'] as const) {
-        const cids = open.filter((asked) => asked.question === question).map(({ cid }) => cid)
-        this.ask(cids, question)
-      }
+
+      // Shared requests are repeated as plain ones, which keeps all requests for blocks in their order.
+      const open = Object.groupBy(this.#outstanding.splice(0), ({ question }) =>
+        question === 'have' ? 'have' : 'want',
+      )
+      for (const question of ['have', 'want'] as const) this.ask(open[question]?.map(({ cid }) => cid) ?? [], question)
     } catch {
       // Keep using the current stream.
     } finally {
@@ -94,6 +99,11 @@ export class MovingSupplier implements Supplier {
         if (!isCurrent()) return
         this.#outstanding.splice(0, answers.length)
         this.#events.onPresence?.(answers)
+      },
+      onReferrals: (referrals) => {
+        if (!isCurrent()) return
+        this.#outstanding.splice(0, referrals.length)
+        this.#events.onReferrals?.(referrals)
       },
       lend: (cid, sizeBytes) => this.#events.lend?.(cid, sizeBytes),
       onBytes: (bytes) => isCurrent() && this.#events.onBytes?.(bytes),

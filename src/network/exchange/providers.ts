@@ -1,9 +1,11 @@
 // Decides which providers a fetch dials next. Untried providers queue in the order in which they were found, and are
 // dialed as soon as too few suppliers are delivering. After `clearFailures`, a failed provider that is found again
 // joins the end of the queue, so useless providers cannot keep a good one from being tried.
+
 import type { Clock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { Lru } from '../../base/lru.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { exchangeLimits } from './limits.ts'
@@ -19,6 +21,9 @@ export interface ProvidersDeps {
   onDialed: () => void
 }
 
+/** The addresses that are remembered for one provider. Those of an outdated record must leave room for others. */
+const addressesMax = 3 * limits.addressesPerPeerMax
+
 export class Providers {
   readonly #deps: ProvidersDeps
   readonly #waiting = new Map<PeerId, PeerInfo>()
@@ -26,6 +31,10 @@ export class Providers {
   readonly #dialing = new Map<PeerId, number>()
   /** The providers that have failed, each with the reason. */
   readonly #failed = new Map<PeerId, string>()
+  /** The providers that have not been reached so far, each with the reason. `clearFailures` does not affect it. */
+  readonly #unreached = new Map<PeerId, string>()
+  /** The addresses that were named for each provider, the latest first. */
+  readonly #addresses = new Lru<PeerId, string[]>(limits.membersMax)
   #isClosed = false
 
   constructor(deps: ProvidersDeps) {
@@ -52,14 +61,24 @@ export class Providers {
     return this.#failed
   }
 
+  get unreached(): ReadonlyMap<PeerId, string> {
+    return this.#unreached
+  }
+
   isWaiting(peer: PeerId): boolean {
     return this.#waiting.has(peer)
   }
 
-  found(provider: PeerInfo): void {
-    const { peer } = provider
-    if (this.#dialing.has(peer) || this.#failed.has(peer) || this.#waiting.has(peer)) return
-    if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, provider)
+  /** A provider that could not be reached is dialed again as soon as another address is named for it. */
+  found({ peer, addresses: named }: PeerInfo): void {
+    const known = this.#addresses.get(peer) ?? []
+    const further = named.filter((address) => !known.includes(address)).slice(0, addressesMax - known.length)
+    const addresses = [...further, ...known]
+    this.#addresses.set(peer, addresses)
+    if (further.length > 0 && this.#unreached.has(peer)) this.#failed.delete(peer)
+
+    if (this.#dialing.has(peer) || this.#failed.has(peer)) return
+    if (this.#waiting.size < limits.membersMax) this.#waiting.set(peer, { peer, addresses })
     this.dialMore()
   }
 
@@ -100,14 +119,21 @@ export class Providers {
 
   async #dial(provider: PeerInfo): Promise<void> {
     const { peer } = provider
+    if (!this.#unreached.has(peer)) this.#unreached.set(peer, 'it has not answered yet')
+
     try {
       await this.#deps.connect(provider)
+      this.#unreached.delete(peer)
       this.#dialing.delete(peer)
     } catch (error) {
       this.#dialing.delete(peer)
       if (this.#isClosed) return
       this.#deps.log.debug(`cannot fetch blocks from ${peer}: ${sentenceOf(error)}`)
-      this.refuse(peer, sentenceOf(error))
+      this.#unreached.set(peer, sentenceOf(error))
+
+      const hasMoved = (this.#addresses.peek(peer)?.length ?? 0) > provider.addresses.length
+      if (hasMoved) this.found(provider)
+      else this.refuse(peer, sentenceOf(error))
     }
     this.#deps.onDialed()
   }

@@ -1,7 +1,9 @@
 // A supplier is one peer from which a fetch gets blocks, over either protocol. It does not verify the bytes.
+
 import type { CID } from 'multiformats/cid'
-import type { LentMemory } from '../../core/block.ts'
+import type { Block, LentMemory } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { Referral, Refusal } from './blocks-protocol.ts'
 
 export interface Presence {
   cid: CID
@@ -9,9 +11,19 @@ export interface Presence {
   sizeBytes: number | undefined
 }
 
+/** A block that a helper (crowd/crowd.ts) has sent in the supplier's place. It is already verified. */
+export interface Helped {
+  block: Block
+  from: PeerId
+}
+
 /** The events of a supplier. In `onAnswer`, `bytes` is undefined if the peer lacks the block. */
 export interface SupplierEvents {
-  onAnswer(cid: CID, bytes: Uint8Array | undefined, memory?: LentMemory): Promise<void> | void
+  onAnswer(cid: CID, bytes: Uint8Array | undefined, memory?: LentMemory, helped?: Helped): Promise<void> | void
+  /** Takes the place of `onAnswer` for as many of the oldest requests. Only `share` requests are referred. */
+  onReferrals?(referrals: Referral[]): void
+  /** A helper is still waiting for the next block itself. */
+  onWaiting?(): void
   /** Answers to queries, in order. */
   onPresence?(answers: Presence[]): void
   /** Provides a reusable buffer for an incoming block. Without one, a new buffer is allocated. */
@@ -35,4 +47,10 @@ export interface Supplier {
   query?(cids: CID[]): void
   /** Cancels all requests and releases the stream. */
   close(): void
+}
+
+/** A supplier that speaks the block protocol, and so answers in order. */
+export interface Seeder extends Required<Supplier> {
+  ask(cids: CID[], question?: 'want' | 'share'): void
+  refuse(refusal: Refusal): void
 }

@@ -161,10 +161,20 @@ export class Suppliers {
     const lines = peersOf(this.lines.filter((window) => this.#isProvider(window)))
     const want = wants.lackedBy(this.#windows.keys())[0] ?? wants.lackedBy(lines)[0] ?? wants.get(root)
     const lackers = want ? lines.filter(wants.lacksAll([want])) : []
-    const failed = [...this.#providers.failed]
+    const failed = [...new Map([...this.#providers.failed, ...this.#providers.unreached])]
       .filter(([peer]) => this.#discovery.isProvider(peer))
       .map(([peer, reason]) => `${peer}: ${reason}`)
-    return noProvidersError({ cid: want?.cid ?? root, want, lines, lackers, failed, lost: this.#lost, report })
+    const unreached = [...this.#providers.unreached.keys()].filter((peer) => this.#discovery.isProvider(peer)).length
+    return noProvidersError({
+      unreached,
+      cid: want?.cid ?? root,
+      want,
+      lines,
+      lackers,
+      failed,
+      lost: this.#lost,
+      report,
+    })
   }
 
   close(): void {
@@ -176,6 +186,10 @@ export class Suppliers {
 
   async #connect(provider: PeerInfo): Promise<void> {
     const { peer } = provider
+    // The open network names providers that have left. Their dials must not use up the time for the others.
+    const isFurther = !this.#tried.has(peer) && this.#tried.size < exchangeLimits.providersTriedMax
+    if (isFurther && this.size === 0 && this.#deps.findAddresses) this.#deps.silence.reset()
+
     this.#tried.add(peer)
     if (this.#discovery.isProvider(peer))
       this.#options.onProgress?.({ phase: 'dialing', done: this.size, unit: 'peers', note: peer })
@@ -210,7 +224,11 @@ export class Suppliers {
     const prompt = responsive.filter((window) => !window.lacks || wants.outWith(window.supplier.peer) === 0)
     const isHeldBySome = wants.heldBy(peersOf(responsive))
     const lacked = wants.lackedBy(peersOf(prompt)).filter((want) => !isHeldBySome(want))
-    if (lacked.length > 0) this.#retireIdle()
+    if (lacked.length > 0) {
+      const { failed, unreached } = this.#providers
+      this.#discovery.relocate(failed.keys().filter((peer) => unreached.has(peer)))
+      this.#retireIdle()
+    }
     this.#providers.dialMore()
     if (lacked.length > 0 && this.#providers.isSettled) this.#discovery.hurry()
     if (this.#hasSearched && this.#providers.isSettled) {

@@ -28,7 +28,8 @@ const lines = 'application/x-ndjson'
  * Asks for peers that potluck can dial and fetch from, and for those whose addresses or protocols the hub does not
  * know.
  */
-const filters = 'filter-addrs=unknown,tcp,dnsaddr&filter-protocols=unknown,transport-bitswap'
+const filters =
+  'filter-addrs=unknown,tcp,dnsaddr,https,tls&filter-protocols=unknown,transport-bitswap,transport-ipfs-gateway-http'
 
 /** Yields up to `limits.hubRecordsMax` providers as they arrive. Throws HUB_FAILED or the signal's reason. */
 export function hubProviders(deps: HubClientDeps, hub: string, cid: CID, options?: Abortable) {

@@ -18,6 +18,8 @@ import { routingLimits, routingTimes } from './limits.ts'
 export interface HubIndexDeps extends HubClientDeps {
   network: Pick<Network, 'self' | 'connected' | 'open'>
   log: Log
+  /** Whether to dial an address that the hub at this URL names. By default all are dialed. */
+  believes?: ((address: string, url: string) => boolean) | undefined
   /** Called with the addresses at which a hub has seen this peer's identity. They may belong to another machine. */
   onSelf?: (addresses: string[]) => void
 }
@@ -97,12 +99,13 @@ export class HubIndex {
     asked: Set<string>,
     { signal }: Abortable,
   ): AsyncGenerator<PeerInfo> {
-    const { clock, log } = this.#deps
+    const { believes = () => true, clock, log } = this.#deps
     const url = (await finding)?.url
     if (url === undefined || asked.has(url) || (this.#restUntilMs.get(url) ?? 0) > clock.monotonicMs()) return
     asked.add(url)
     try {
-      yield* hubProviders(this.#deps, url, cid, { signal })
+      for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal }))
+        yield { peer, addresses: addresses.filter((address) => believes(address, url)) }
     } catch (error) {
       if (signal?.aborted) return
       log.debug(sentenceOf(error))

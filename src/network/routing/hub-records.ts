@@ -2,6 +2,7 @@
 // untrusted, so parsing takes bounded time and memory, and returns only well-formed peers.
 // Format: https://specs.ipfs.tech/routing/http-routing-v1/
 
+import { httpsUrlOf } from '../../core/address.ts'
 import { limits } from '../../core/limits.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import { readPeerId } from '../../core/peer-id.ts'
@@ -46,7 +47,8 @@ export function peerOfRecord(record: unknown, isAddress: IsAddress): PeerInfo | 
 
 // Removes the `/p2p/…` suffix, and rejects the address if the suffix names a different peer.
 function bareFor(peer: PeerId, text: string, isAddress: IsAddress): string | undefined {
-  if (text.length > limits.addressCharactersMax || !isAddress(text)) return undefined
+  if (text.length > limits.addressCharactersMax) return undefined
+  if (!isAddress(text) && !httpsUrlOf(text)) return undefined
   const [, bare = text, named] = /^(.*)\/p2p\/([^/]+)$/.exec(text) ?? []
   return named === undefined || readPeerId(named) === peer ? bare : undefined
 }

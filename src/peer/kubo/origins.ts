@@ -1,6 +1,7 @@
 // Fetches content from the origins of a Pinning Service API request: the peers that the client says have it. A private
 // cluster uses a separate, outbound-only host for this. Its Bitswap answers from an empty store, so it serves none of
 // the cluster's content.
+
 import type { CID } from 'multiformats/cid'
 import { Scope } from '../../base/scope.ts'
 import { openMemoryStore } from '../../content/store/memory.ts'
@@ -8,6 +9,7 @@ import { MemoryDisk } from '../../content/store/memory-disk.ts'
 import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Lease } from '../../core/ports.ts'
 import { Bitswap } from '../../network/exchange/bitswap.ts'
+import { Crowd } from '../../network/exchange/crowd/crowd.ts'
 import { Exchange } from '../../network/exchange/exchange.ts'
 import { newMemoryBudgets } from '../../network/exchange/memory-budgets.ts'
 import { Pacing } from '../../network/exchange/pacing.ts'
@@ -44,7 +46,15 @@ export async function fetchFromOutside(
   const findProviders = async function* () {
     for (const origin of origins) yield { ...origin, via: 'peers' as const }
   }
-  const parts = { ...common, store, linksOf, findProviders, pacing: new Pacing(common, { bytesPerSecond: undefined }) }
+  using crowd = new Crowd(clock)
+  const parts = {
+    ...common,
+    crowd,
+    store,
+    linksOf,
+    findProviders,
+    pacing: new Pacing(common, { bytesPerSecond: undefined }),
+  }
   const exchange = new Exchange(parts, bitswap, { bytesSent: 0, bytesReceived: 0, heldBytes: 0 }, new Scope())
   await using session = exchange.session(root, lease, { hints: origins, signal })
   await session.fetchDag(root, { signal })

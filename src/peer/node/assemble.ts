@@ -18,6 +18,7 @@ import type {
   BlockStore,
   Dht,
   FindProviders,
+  HttpsGet,
   LinksOf,
   Membership,
   Table,
@@ -67,6 +68,8 @@ export interface Ports extends ClusterPorts, Pick<PinsDeps, 'copyLog'> {
   linksOf: LinksOf
   /** Hubs to ask over HTTP; none in a simulation. */
   hubs?: HubIndex
+  /** For providers that speak only HTTPS; none in a simulation. */
+  https?: HttpsGet
   /** If set, nothing else is announced or served. */
   publicPins?: PublicPins | undefined
   measure: PinsDeps['measure']
@@ -202,8 +205,9 @@ async function openFetching(
   // Check the role for each request, because a stream stays open when its peer loses its role.
   const isBlind = (peer: PeerId) => ledger.hasRoles && (ledger.roleOf(peer) ?? 'storage') === 'storage'
   const served = { network: trusted, store: ports.readable ?? store, isBlind, mayServe }
+  const amongStrangers = settings.private ? {} : { https: ports.https, findAddresses: dht.findAddresses?.bind(dht) }
   const exchange: Exchange = await openExchange(
-    { ...served, linksOf, findProviders, members: running, asksConnected: mayAsk, clock, log },
+    { ...served, ...amongStrangers, linksOf, findProviders, members: running, asksConnected: mayAsk, clock, log },
     settings,
   )
   return { exchange, findHere, findProviders }

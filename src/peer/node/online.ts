@@ -32,6 +32,8 @@ import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import type { Host } from '../../network/p2p/host.ts'
+import { Neighborhood } from '../../network/p2p/neighborhood.ts'
+import { publicHttps } from '../../network/p2p/public-https.ts'
 import type { Rotations } from '../../network/p2p/secrets/rotation.ts'
 import { HubIndex } from '../../network/routing/hub-index.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
@@ -187,6 +189,7 @@ export async function assembleOnline(deps: OnlinePorts, config: Config, scope: S
         ...portsOf(host),
         roots: removable(rootsOf(store.pins), deps.environment),
         hubs,
+        https: publicHttps(),
         measure: async (cid, { reader = store, signal } = {}) => (await measureDag(reader, cid, { signal })).dagBytes,
         ...space,
         storedBytes: () => store.stats().bytes,
@@ -351,8 +354,12 @@ export const fetchLate: typeof fetch = (...given) => fetch(...given)
 
 function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
   const token = () => host.hubTokens()?.[0]
+  const neighborhood = new Neighborhood({ clock })
+  const believes = (address: string, url: string): boolean =>
+    config.network === 'private' || neighborhood.believesHub(address, url)
+
   return new HubIndex(
-    { network: host.network, fetch: fetchLate, isAddress, token, clock, log, onSelf: host.suspectCopyAt },
+    { network: host.network, fetch: fetchLate, isAddress, believes, token, clock, log, onSelf: host.suspectCopyAt },
     { hubs: config.hubs, kind: config.network },
   )
 }

@@ -360,7 +360,7 @@ test('the error names or counts the providers that are dead or lack the content'
   const fetcher = await world.peer('fetcher')
   const failure = await failureOf(fetchAll(world, fetcher, dag))
   assert.equal(failure.code, 'NO_PROVIDERS')
-  assert.match(failure.message, /of 2 providers 1 lacks it and 1 failed \(dead: .* refuses connections\)/)
+  assert.match(failure.message, /of 2 providers 1 lacks it and 1 could not be reached \(dead: .* refuses connections\)/)
 })
 
 test('dead providers, however many, do not keep a live one from being asked', async () => {

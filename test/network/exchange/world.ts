@@ -62,6 +62,9 @@ export class World implements AsyncDisposable {
       diskMs = 0,
       asksConnected,
       mayServe,
+      isBlind,
+      https,
+      findAddresses,
       backgroundRate,
       uploadRate,
       downloadRate,
@@ -74,7 +77,15 @@ export class World implements AsyncDisposable {
     const served = lies ? lying(store, lies === true ? blocks : lies) : store
     const deps = { network, store: served, linksOf, findProviders, clock, log: silentLog }
     const exchange = await openExchange(
-      { ...deps, asksConnected, mayServe, members: () => members.map(({ network }) => network.info) },
+      {
+        ...deps,
+        asksConnected,
+        mayServe,
+        isBlind,
+        https,
+        findAddresses,
+        members: () => members.map(({ network }) => network.info),
+      },
       { backgroundRate, uploadRate, downloadRate },
     )
     if (onlyBitswap) network.accepts = (protocol) => protocol !== blocksProtocol

@@ -98,6 +98,7 @@ const protocols = {
   'records/1.0.0': 'below',
   'replicas/1.0.0': 'below',
   'blocks/1.0.0': 'below',
+  'crowd/1.0.0': 'below',
   'links/1.0.0': 'below',
   'staging/1': 'below',
   'problems/1.0.0': 'below',
@@ -260,7 +261,7 @@ test('blocks, Bitswap, links and gossip', async () => {
     await channel.close()
     return (await channel.read())?.[0]
   }
-  for (const question of ['want', 'have'])
+  for (const question of ['want', 'have', 'share'])
     for (const [cid, readers] of [
       [plain, members],
       [sealed, all],
@@ -268,7 +269,7 @@ test('blocks, Bitswap, links and gossip', async () => {
       const isServed = async (role) => (await ask(role, blocksProtocol, encodeQuestion(question, [cid])))[0] !== 0
       assert.deepEqual(await allowed(isServed), readers, `${question} ${cid}`)
     }
-  for (const protocol of ['/ipfs/bitswap/1.2.0', '/potluck/links/1.0.0', '/potluck/staging/1'])
+  for (const protocol of ['/ipfs/bitswap/1.2.0', '/potluck/crowd/1.0.0', '/potluck/links/1.0.0', '/potluck/staging/1'])
     assert.deepEqual(await allowed((role) => ask(role, protocol, new Uint8Array(0))), members, protocol)
   const heard = new Set()
   for (const role of roles) scope.defer(online[role].host.broadcast.subscribe('news', () => heard.add(role)))

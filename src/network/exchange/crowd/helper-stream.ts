@@ -1,0 +1,94 @@
+// The stream to one helper. Its blocks are verified here, so that the seeder is not blamed for a helper's lies.
+
+import type { CID } from 'multiformats/cid'
+import type { Abortable } from '../../../base/abort.ts'
+import { Block, type LentMemory } from '../../../core/block.ts'
+import type { PeerId } from '../../../core/peer.ts'
+import type { Channel } from '../../../core/ports.ts'
+import { BlocksSupplier } from '../blocks-client.ts'
+import { ExchangeError } from '../errors.ts'
+import type { SupplierEvents } from '../supplier.ts'
+import { crowdLimits, crowdTimes } from './limits.ts'
+
+interface HelperEvents<R> extends Required<Pick<SupplierEvents, 'lend' | 'onBytes' | 'onGone'>> {
+  onBlock(request: R, block: Block): Promise<void> | void
+  onMissing(request: R): void
+}
+
+export class HelperStream<R extends { cid: CID }> {
+  readonly peer: PeerId
+  /** The unanswered requests, in order. */
+  readonly owed: R[] = []
+  readonly #events: HelperEvents<R>
+  readonly #stop = new AbortController()
+  #stream: BlocksSupplier | undefined
+  #unsent: CID[] = []
+  #misses = 0
+  #silentMs = 0
+  #sinceSignMs = Number.POSITIVE_INFINITY
+
+  constructor(peer: PeerId, open: (peer: PeerId, options: Abortable) => Promise<Channel>, events: HelperEvents<R>) {
+    this.peer = peer
+    this.#events = events
+    const { signal } = this.#stop
+    open(peer, { signal }).then(
+      (channel) => this.#onOpen(channel),
+      (error: unknown) => signal.aborted || events.onGone(error),
+    )
+  }
+
+  /** Whether the helper has just said that it waits for a block itself. */
+  get isWaiting(): boolean {
+    return this.#sinceSignMs <= 1.5 * crowdTimes.signEveryMs
+  }
+
+  /** Call this every `checkMs`. Reports a silent helper as gone. */
+  check(): void {
+    this.#sinceSignMs += crowdTimes.checkMs
+    this.#silentMs = this.owed.length > 0 ? this.#silentMs + crowdTimes.checkMs : 0
+    if (this.#silentMs > crowdTimes.silentMs) this.#events.onGone(new ExchangeError('PEER_BROKEN', 'it sends nothing'))
+  }
+
+  /** Queues a request until `send` is called. */
+  add(request: R): void {
+    this.owed.push(request)
+    this.#unsent.push(request.cid)
+  }
+
+  send(): void {
+    this.#stream?.ask(this.#unsent.splice(0))
+  }
+
+  close(): void {
+    if (this.#stream) this.#stream.close()
+    else this.#stop.abort(new ExchangeError('CLOSED', 'the helper is not needed any more'))
+  }
+
+  #onOpen(channel: Channel): void {
+    if (this.#stop.signal.aborted) return void channel.abort(this.#stop.signal.reason)
+
+    this.#stream = new BlocksSupplier(channel, {
+      ...this.#events,
+      onAnswer: (cid, bytes, memory) => this.#onAnswer(cid, bytes, memory),
+      onBytes: (bytes) => {
+        this.#silentMs = 0
+        this.#events.onBytes(bytes)
+      },
+      onWaiting: () => {
+        this.#sinceSignMs = 0
+      },
+    })
+    this.send()
+  }
+
+  /** An error ends the stream, and leaves the request in `owed`. */
+  async #onAnswer(cid: CID, bytes: Uint8Array | undefined, memory: LentMemory | undefined): Promise<void> {
+    this.#misses = bytes ? 0 : this.#misses + 1
+    if (this.#misses > crowdLimits.missesMax) throw new ExchangeError('PEER_BROKEN', 'it lacks the blocks')
+
+    const block = bytes && Block.verify(cid, bytes, memory)
+    const request = this.owed.shift()!
+    if (block) await this.#events.onBlock(request, block)
+    else this.#events.onMissing(request)
+  }
+}

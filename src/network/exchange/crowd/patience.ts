@@ -1,0 +1,107 @@
+// Decides when a fetcher stops waiting for its helpers: when the seeder alone would have been clearly faster. It does
+// no I/O.
+import type { Referral } from '../blocks-protocol.ts'
+import { crowdLimits, crowdTimes } from './limits.ts'
+
+/** Helpers may take this many times as long as the seeder would, because the seeder's speed varies. */
+const tolerance = 1.5
+/** The weight of a sample halves with each such amount of later data. */
+const halfLifeBytes = 1024 ** 2
+
+/** The speed at which a seeder has recently sent blocks to this peer. */
+export class Speed {
+  #bytes = 0
+  #ms = 0
+
+  get bytesPerSecond(): number {
+    if (this.#bytes < crowdLimits.sampleBytes.least) return crowdLimits.assumedBytesPerSecond
+    return (this.#bytes * 1_000) / this.#ms
+  }
+
+  add(bytes: number, ms: number): void {
+    const weight = 2 ** (-bytes / halfLifeBytes)
+    this.#bytes = this.#bytes * weight + bytes
+    this.#ms = this.#ms * weight + ms
+  }
+
+  replace(bytes: number, ms: number): void {
+    this.#bytes = bytes
+    this.#ms = ms
+  }
+
+  msFor(bytes: number): number {
+    return (bytes * 1_000) / this.bytesPerSecond
+  }
+}
+
+/** `measure`: ask the seeder for a sample. `refuse`: give up on the helper that owes the oldest block. */
+export type Verdict = 'wait' | 'measure' | 'refuse'
+
+export class Patience {
+  readonly #speed: Speed
+  /** The time waited and the bytes received since the fetch last kept up with the seeder's speed. */
+  #behind = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+  /** The same since the seeder was last measured. */
+  #unmeasured = { ms: 0, bytes: 0 }
+  #quietMs = 0
+  #measureAfterMs: number = crowdTimes.measureFirstMs
+
+  constructor(speed: Speed) {
+    this.#speed = speed
+  }
+
+  received(bytes: number, { isFromSeeder }: { isFromSeeder: boolean }): void {
+    this.#behind.bytes += bytes
+    this.#unmeasured.bytes += bytes
+    this.#quietMs = 0
+    if (isFromSeeder) this.#unmeasured = { ms: 0, bytes: 0 }
+  }
+
+  /** Begins a measurement, and returns the size of its sample. */
+  beginSample(): number {
+    const { least, most } = crowdLimits.sampleBytes
+    const bytes = Math.round((this.#unmeasured.bytes * crowdTimes.sampleMs) / this.#unmeasured.ms)
+
+    this.#unmeasured = { ms: 0, bytes: 0 }
+    this.#quietMs = 0
+    return Math.min(Math.max(bytes, least), most)
+  }
+
+  /**
+   * Call this every `checkMs` while a helper owes a block. It counts calls instead of reading a clock, so that a pause
+   * of this process is not blamed on a helper.
+   */
+  check({ depth, sizeBytes }: Referral, { isWaiting }: { isWaiting: boolean }): Verdict {
+    if (isWaiting) this.#behind.excusedMs += crowdTimes.checkMs
+    this.#behind.ms += crowdTimes.checkMs
+    this.#unmeasured.ms += crowdTimes.checkMs
+    this.#quietMs += crowdTimes.checkMs
+
+    const lostMs = this.#behind.ms - tolerance * this.#speed.msFor(this.#behind.bytes)
+    const { firstMs, perDepthMs } = crowdTimes.waitingSlack
+    const excusedMs = Math.min(this.#behind.excusedMs, firstMs + depth * perDepthMs)
+    const slackMs = crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
+    if (lostMs > slackMs) return this.#onOverdue()
+    if (lostMs <= 0) this.#startOver()
+
+    if (this.#quietMs >= crowdTimes.quietMs) return 'measure'
+    if (this.#unmeasured.ms < this.#measureAfterMs) return 'wait'
+    this.#measureAfterMs *= 3
+    return 'measure'
+  }
+
+  /** The seeder may be the slow one, so it is measured before a helper is blamed. */
+  #onOverdue(): Verdict {
+    if (this.#behind.isMeasured) {
+      this.#startOver()
+      return 'refuse'
+    }
+
+    this.#behind.isMeasured = true
+    return 'measure'
+  }
+
+  #startOver(): void {
+    this.#behind = { ms: 0, bytes: 0, excusedMs: 0, isMeasured: false }
+  }
+}

@@ -1,0 +1,91 @@
+// To whom a seeder refers, and who stays out of crowds.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { crowdProtocol, encodeQuestion, tagOf } from '../../../src/network/exchange/blocks-protocol.ts'
+import { crowdLimits, crowdTimes } from '../../../src/network/exchange/crowd/limits.ts'
+import { Referrals } from '../../../src/network/exchange/crowd/referrals.ts'
+import { dagOf } from './dags.ts'
+import { assertHas, World } from './world.ts'
+
+const block = { key: 'block', sizeBytes: 1_000 }
+
+test('referrals lead to the seeder in a few steps, and never to a refused peer', () => {
+  const peer = fc.nat(20).map(String)
+  const step = fc.record({ asker: peer, refused: fc.option(peer) })
+
+  const holds = (steps) => {
+    const referrals = new Referrals()
+    const helperOf = new Map()
+    for (const { asker, refused } of steps) {
+      if (refused) referrals.refuse(asker, { tag: tagOf(refused), forMs: 1_000, isSlow: true }, 0)
+      const referral = referrals.refer(asker, block, 0)
+      if (refused) assert.notEqual(referral?.tag, tagOf(refused))
+      if (referral) assert.ok(helperOf.has(referral.tag))
+      helperOf.set(tagOf(asker), referral?.tag)
+
+      let hops = 0
+      for (let at = referral?.tag; at !== undefined; at = helperOf.get(at)) assert.ok(++hops <= crowdLimits.depthMax)
+    }
+  }
+  fc.assert(fc.property(fc.array(step, { maxLength: 80, size: 'max' }), holds))
+})
+
+test('a peer that has stopped asking is not named', () => {
+  const referrals = new Referrals()
+  referrals.refer('a', block, 0)
+  assert.equal(referrals.refer('b', block, 1).tag, tagOf('a'))
+  assert.equal(referrals.refer('c', block, 1 + crowdTimes.lingerMs), undefined)
+})
+
+async function twoFetchers(world, { areConnected = true, options = {} } = {}) {
+  const dag = dagOf({ leaves: 16, leafBytes: 64 * 1024 })
+  const seeder = await world.provider('seeder', dag.blocks, { bytesPerSecond: 500_000 })
+  const other = await world.peer('other')
+  const fetchers = [await world.peer('a', options.a), await world.peer('b', options.b)]
+  for (const { network } of fetchers) await world.clock.until(network.connect(other.network.info))
+  if (areConnected) await world.clock.until(fetchers[0].network.connect(fetchers[1].network.info))
+
+  const fetch = async ({ store, exchange }) => {
+    using lease = store.lease('fetch')
+    await using session = exchange.session(dag.root, lease)
+    await session.fetchDag(dag.root)
+    return Object.keys(session.report().sources)
+  }
+  const sources = await world.clock.until(Promise.all(fetchers.map(fetch)))
+  for (const fetcher of fetchers) await assertHas(fetcher, dag)
+  return { dag, other, fetchers, sources, copies: Math.round(seeder.exchange.status().bytesSent / dag.bytes) }
+}
+
+test('the report names the helper, and nothing keeps running afterwards', async () => {
+  await using world = new World()
+  const { sources, copies } = await twoFetchers(world)
+  assert.equal(copies, 1)
+  assert.deepEqual(sources[1].sort(), ['a', 'seeder'])
+
+  await world.clock.advance(2 * crowdTimes.lingerMs)
+  assert.equal(world.clock.pendingTimers, 0)
+})
+
+test('a referral makes nobody dial a stranger', async () => {
+  await using world = new World()
+  const { fetchers, copies } = await twoFetchers(world, { areConnected: false })
+  assert.equal(copies, 2)
+  assert.ok(!fetchers[1].network.connected().some(({ peer }) => peer === 'a'))
+})
+
+test('a storage machine is not asked, even if the seeder names it', async () => {
+  await using world = new World()
+  const { sources } = await twoFetchers(world, { options: { b: { isBlind: (peer) => peer === 'a' } } })
+  assert.deepEqual(sources[1], ['seeder'])
+})
+
+test('a withheld block is not passed on from memory', async () => {
+  await using world = new World()
+  const { dag, other, fetchers, sources } = await twoFetchers(world, { options: { a: { mayServe: () => false } } })
+  assert.deepEqual(sources[1], ['seeder'])
+
+  const channel = await world.clock.until(other.network.open(fetchers[0].network.info, [crowdProtocol]))
+  await channel.write([encodeQuestion('want', [dag.leaves[0].cid])])
+  assert.deepEqual(await world.clock.until(channel.read()), [Uint8Array.of(0)])
+})
