@@ -153,6 +153,7 @@ const components: Record<string, Component> = {
       'pins',
       'placement',
       'routing',
+      'exchange',
       'store',
     ],
     packages: formats,

@@ -21,7 +21,7 @@ export const registerSim: Register = (parent) =>
     name: 'sim',
     args: '<name>',
     summary:
-      "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
+      "run a simulation: 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights' or 'kits' (fault simulations, which check guarantees under injected faults), 'members' (traffic by cluster size), 'network' (lookups, latency and memory of hundreds of real peers with churn), 'lookup' (routing among ten million nodes), 'sweep' (announcing a million CIDs), 'scale' (cost per member in clusters of up to 1,000) or 'groups' (cost of 100 TB on 50 members)",
     flags: [
       [
         '--seeds <count>',
@@ -33,11 +33,11 @@ export const registerSim: Register = (parent) =>
       ],
       [
         '--peers <count>',
-        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; claims, filesystems, disks, locks, overload: 3)',
+        'fault simulations: initial number of peers (default 5; peer, history, household, conversion, kits: 4; rights: 6; crowd: 8; claims, filesystems, disks, locks, overload: 3)',
       ],
       [
         '--steps <count>',
-        'fault simulations: client operations per run (default 200; pool, disks: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; overload: 8; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year)',
+        'fault simulations: client operations per run (default 200; pool, disks: 60; filesystems, rights: 40; claims: 24; kits: 16; locks: 12; overload: 8; peer, reads, history, conversion: 30; household: 6, the number of days simulated in its year; crowd: 64, the size of the content in units of 128 KiB)',
       ],
       [
         '--members <counts>',
@@ -70,6 +70,7 @@ export const registerSim: Register = (parent) =>
       const { presets } = await import('../../lab/sim/peer/presets.ts')
       if (name === 'records') await simRecords(output, signal, flags)
       else if (name === 'filesystems') await simFileSystems(output, signal, flags)
+      else if (name === 'crowd') await simCrowd(output, signal, flags)
       else if (Object.hasOwn(presets, name)) await simPeers(name as PresetName, output, signal, flags)
       else if (name === 'members') await simMembers(output, signal, flags)
       else if (name === 'network') await simNetwork(output, signal, flags)
@@ -80,7 +81,7 @@ export const registerSim: Register = (parent) =>
       else
         throw new NodeError(
           'REQUEST_INVALID',
-          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'overload', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
+          `there is no simulation '${name}'; there are 'peer', 'claims', 'records', 'reads', 'overload', 'crowd', 'pins', 'folders', 'filesystems', 'disks', 'history', 'household', 'pool', 'conversion', 'locks', 'rights', 'kits', 'members', 'network', 'lookup', 'sweep', 'scale' and 'groups'`,
         )
     },
   })
@@ -111,6 +112,13 @@ async function simFileSystems(output: Output, signal: AbortSignal, flags: Flags)
   const { peerStoryOf: storyOf } = await import('../../lab/sim/peer/run.ts')
   const size = { peers: 3, steps: 40, peersMin: 1 }
   await printReport(output, await runSeeded({ name: 'filesystems', size, bugs, run, storyOf }, output, signal, flags))
+}
+
+async function simCrowd(output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
+  const { runCrowd: run } = await import('../../lab/sim/crowd/run.ts')
+  const size = { peers: 8, steps: 64, peersMin: 1 }
+  const storyOf = ({ story }: Awaited<ReturnType<typeof run>>): string[] => story
+  await printReport(output, await runSeeded({ name: 'crowd', size, bugs: [], run, storyOf }, output, signal, flags))
 }
 
 async function simPeers(name: PresetName, output: Output, signal: AbortSignal, flags: Flags): Promise<void> {
