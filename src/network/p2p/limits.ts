@@ -180,6 +180,8 @@ export const networkTimes = {
   dhtLookupMs: 25_000,
   /** How long lookups skip a server that has not answered in time, unless it connects. */
   dhtSilence: { firstMs: 120_000, mostMs: 1_800_000 },
+  /** How long a peer runs before it serves a public DHT that has other servers. */
+  dhtServeAfterMs: 60_000,
   /** How long repeated mentions of a DHT server are ignored. Covers many lookups, yet soon notices its return. */
   dhtMentionMs: 30_000,
   /** How often the self-lookup checks for a first DHT server while the routing table is empty. */

@@ -8,12 +8,15 @@ import { isPrivate } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { textOf } from '../../../base/bytes.ts'
 import type { Clock } from '../../../base/clock.ts'
+import { logged } from '../../../base/failures.ts'
+import type { Log } from '../../../base/log.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Searching } from '../../../core/ports.ts'
 import { relayOfAddress } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import type { Kad, KadQuery } from '../libp2p/internals.ts'
+import { networkTimes } from '../limits.ts'
 import type { Neighborhood } from '../neighborhood.ts'
 import { plainPeerId } from '../peer-id.ts'
 import type { Positioned } from './lookup.ts'
@@ -27,6 +30,7 @@ interface OpenDhtDeps {
   node: Libp2p
   neighborhood: Neighborhood
   clock: Clock
+  log: Log
 }
 
 interface Server extends Positioned, PeerInfo {}
@@ -41,6 +45,7 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
     node.getConnections(peer).some(({ remoteAddr }) => !isLan || neighborhood.isLan(remoteAddr))
 
   limitRoutingTable({ node, clock, admits }, kad)
+  if (!isLan) postponeServing(deps, kad)
   kad.network.safeDispatchEvent = () => true
 
   const handle = kad.rpc.handleMessage.bind(kad.rpc)
@@ -52,6 +57,28 @@ export function fitToOpenNetwork(deps: OpenDhtDeps, { kad, protocol }: { kad: Ka
   const silent = new SilentServers(clock)
   node.addEventListener('peer:connect', ({ detail }) => silent.delete(nameOf(detail)))
   kad.queryManager.run = (key, query, options = {}) => lookUp({ ...deps, kad, isLan, silent }, { key, query }, options)
+}
+
+/**
+ * A program that runs only for a moment would stay in others' routing tables as a dead server, so a new peer is a
+ * client at first. The first server of a network cannot wait.
+ */
+function postponeServing({ node, clock, log }: OpenDhtDeps, kad: Kad): void {
+  const setMode = kad.setMode.bind(kad)
+  const dueMs = clock.monotonicMs() + networkTimes.dhtServeAfterMs
+  let cancel: (() => void) | undefined
+  node.addEventListener('stop', () => cancel?.())
+
+  kad.setMode = async (mode, options) => {
+    cancel?.()
+    const waitMs = dueMs - clock.monotonicMs()
+    if (mode === 'client' || waitMs <= 0 || kad.routingTable.size === 0) return await setMode(mode, options)
+
+    cancel = clock.timer(waitMs, () => {
+      const isPublic = node.getMultiaddrs().some((address) => !isPrivate(address) && !relayOfAddress(address))
+      if (isPublic) setMode('server').catch(logged(log, 'serve the DHT'))
+    })
+  }
 }
 
 function lookUp(

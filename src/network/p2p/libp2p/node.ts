@@ -132,7 +132,8 @@ export async function createNode(
   const { gossip } = services
   const dhts = kads.map(({ protocol, datastorePrefix: prefix }) => ({ protocol, prefix, kad: services[protocol]! }))
   await checkInternals({ logger: node.logger, upgrader: components.upgrader, kads: dhts.map(({ kad }) => kad), gossip })
-  for (const dht of dhts) adjustDht({ node: node as unknown as Libp2p, neighborhood, clock: deps.clock }, dht)
+  for (const dht of dhts)
+    adjustDht({ node: node as unknown as Libp2p, neighborhood, clock: deps.clock, log: deps.log }, dht)
   return {
     node: node as unknown as Libp2p,
     gossip,
@@ -151,7 +152,7 @@ export async function createNode(
   }
 }
 
-function adjustDht(deps: { node: Libp2p; neighborhood: Neighborhood; clock: Clock }, dht: DhtNetwork): void {
+function adjustDht(deps: { node: Libp2p; neighborhood: Neighborhood; clock: Clock; log: Log }, dht: DhtNetwork): void {
   acceptAllMultihashes(dht.kad.rpc)
   if (dht.protocol !== privateDhtProtocol) return void fitToOpenNetwork(deps, dht)
 

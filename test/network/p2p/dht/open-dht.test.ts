@@ -28,7 +28,7 @@ async function connectedTo(ip, protocol) {
     addEventListener: () => {},
   }
   const routingTable = { kb: { toIterable: () => [contact] }, safeDispatchEvent() {}, queueRoutingTableUpdate() {} }
-  const kad = { routingTable, network: {}, queryManager: {}, rpc: { handleMessage: async () => true } }
+  const kad = { setMode() {}, routingTable, network: {}, queryManager: {}, rpc: { handleMessage: async () => true } }
   fitToOpenNetwork({ node, neighborhood, clock }, { kad, protocol })
 
   const others = [{ id: newId(), multiaddrs: named.map(at) }]
@@ -66,4 +66,19 @@ test('the same holds for hubs', () => {
   for (const url of ['http://localhost:8101', 'http://10.0.0.1', 'http://[fd00::1]'])
     assert.deepEqual(believed(url), named)
   assert.deepEqual(believed('https://router.test'), ['11.2.0.2', '192.168.1.8'])
+})
+
+test('a new peer serves the public DHT after a minute, unless it is the first server', async () => {
+  for (const size of [0, 3]) {
+    const modes = []
+    const node = { peerId: newId(), getMultiaddrs: () => [at('11.1.0.2')], addEventListener() {} }
+    const parts = { routingTable: { size, kb: {} }, network: {}, queryManager: {}, rpc: { handleMessage() {} } }
+    const kad = { ...parts, setMode: async (mode) => modes.push(mode) }
+    fitToOpenNetwork({ node, neighborhood, clock }, { kad, protocol: '/ipfs/kad/1.0.0' })
+
+    await kad.setMode('server')
+    assert.equal(modes.length, size === 0 ? 1 : 0)
+    await clock.advance(60_000)
+    assert.deepEqual(modes, ['server'])
+  }
 })
