@@ -37,6 +37,7 @@ import { TableDatastore } from './libp2p/datastore.ts'
 import { createNode, type Node } from './libp2p/node.ts'
 import { networkLimits } from './limits.ts'
 import { LocalDiscovery, servicesOf } from './local-discovery.ts'
+import type { Neighborhood } from './neighborhood.ts'
 import { Libp2pNetwork } from './network.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
 import { startPunching } from './punch/puncher.ts'
@@ -116,6 +117,8 @@ export interface Host extends AsyncDisposable {
   /** Services for machines that have no cluster key. */
   readonly door: Pick<Door, 'handle' | 'receive'>
   readonly admission: Admission
+  /** Only in the open network. */
+  readonly neighborhood?: Neighborhood | undefined
   /** All valid access tokens for a hub's index, the current one first. Undefined in the open network. */
   hubTokens(): string[] | undefined
   /** A peer's addresses from the peer store, or else from the DHT. Undefined if neither knows the peer. */
@@ -190,6 +193,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
     signer,
     envelopes: envelopesOf(options.identity, deps.random),
     door: created.door,
+    neighborhood: keyring ? undefined : created.neighborhood,
     admission: keyring ?? noAdmission,
     hubTokens: () => keyring?.hubTokens(),
     findPeer: (peer, options) => findPeer(node, peer, options),
@@ -201,10 +205,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
       await created.announceOnly(addresses)
       reachable.limitRelaying(relayRate)
     },
-    status: () => ({
-      ...statusOf({ network, dht, autoDialer, reachable, isOpen: !keyring }),
-      rendezvous: rendezvous.status(),
-    }),
+    status: () => statusOf({ network, dht, autoDialer, reachable, rendezvous, isOpen: !keyring }),
     stayConnected: (targets) => autoDialer.stayConnected(targets) && reachable.hubsChanged(),
     reach: reachable.reach,
     onOwnCopy: (listen) => ownCopy.onDetected(listen),
@@ -264,14 +265,16 @@ function statusOf({
   dht,
   autoDialer,
   reachable,
+  rendezvous,
   isOpen,
 }: {
   network: Network
   dht: Libp2pDht
   autoDialer: AutoDialer
   reachable: Reachable
+  rendezvous: Node['rendezvous']
   isOpen: boolean
-}): Omit<HostStatus, 'rendezvous'> {
+}): HostStatus {
   return {
     listening: network.addresses(),
     connections: network.connected().length,
@@ -281,6 +284,7 @@ function statusOf({
     // Report no refusals in the open network. It has no secret, and a peer that hangs up there may just be busy.
     refusing: isOpen ? [] : autoDialer.refusing(),
     clocksAheadMs: reachable.clocksAheadMs(),
+    rendezvous: rendezvous.status(),
   }
 }
 

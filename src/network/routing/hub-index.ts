@@ -18,8 +18,8 @@ import { routingLimits, routingTimes } from './limits.ts'
 export interface HubIndexDeps extends HubClientDeps {
   network: Pick<Network, 'self' | 'connected' | 'open'>
   log: Log
-  /** Whether to dial an address that the hub at this URL names. By default all are dialed. */
-  believes?: ((address: string, url: string) => boolean) | undefined
+  /** Decides which of the addresses that a hub names are dialed. By default all are. */
+  neighborhood?: { believesHub(url: string): Promise<(address: string) => boolean> } | undefined
   /** Called with the addresses at which a hub has seen this peer's identity. They may belong to another machine. */
   onSelf?: (addresses: string[]) => void
 }
@@ -99,13 +99,14 @@ export class HubIndex {
     asked: Set<string>,
     { signal }: Abortable,
   ): AsyncGenerator<PeerInfo> {
-    const { believes = () => true, clock, log } = this.#deps
+    const { neighborhood, clock, log } = this.#deps
     const url = (await finding)?.url
     if (url === undefined || asked.has(url) || (this.#restUntilMs.get(url) ?? 0) > clock.monotonicMs()) return
     asked.add(url)
     try {
+      const believes = await neighborhood?.believesHub(url)
       for await (const { peer, addresses } of hubProviders(this.#deps, url, cid, { signal }))
-        yield { peer, addresses: addresses.filter((address) => believes(address, url)) }
+        yield { peer, addresses: believes ? addresses.filter(believes) : addresses }
     } catch (error) {
       if (signal?.aborted) return
       log.debug(sentenceOf(error))

@@ -32,7 +32,6 @@ import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import type { ExchangeOptions } from '../../network/exchange/exchange.ts'
 import { isAddress } from '../../network/p2p/addresses.ts'
 import type { Host } from '../../network/p2p/host.ts'
-import { Neighborhood } from '../../network/p2p/neighborhood.ts'
 import { publicHttps } from '../../network/p2p/public-https.ts'
 import type { Rotations } from '../../network/p2p/secrets/rotation.ts'
 import { HubIndex } from '../../network/routing/hub-index.ts'
@@ -354,12 +353,9 @@ export const fetchLate: typeof fetch = (...given) => fetch(...given)
 
 function openHubs({ host, clock, log }: OnlinePorts, config: Config): HubIndex {
   const token = () => host.hubTokens()?.[0]
-  const neighborhood = new Neighborhood({ clock })
-  const believes = (address: string, url: string): boolean =>
-    config.network === 'private' || neighborhood.believesHub(address, url)
-
+  const { neighborhood } = host
   return new HubIndex(
-    { network: host.network, fetch: fetchLate, isAddress, believes, token, clock, log, onSelf: host.suspectCopyAt },
+    { network: host.network, fetch: fetchLate, isAddress, neighborhood, token, clock, log, onSelf: host.suspectCopyAt },
     { hubs: config.hubs, kind: config.network },
   )
 }

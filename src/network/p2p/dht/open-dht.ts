@@ -13,7 +13,7 @@ import type { Log } from '../../../base/log.ts'
 import { sha256 } from '../../../core/block.ts'
 import { limits } from '../../../core/limits.ts'
 import type { Searching } from '../../../core/ports.ts'
-import { relayOfAddress } from '../addresses.ts'
+import { ipOfAddress, relayOfAddress } from '../addresses.ts'
 import { NetError } from '../errors.ts'
 import type { Kad, KadQuery } from '../libp2p/internals.ts'
 import { networkTimes } from '../limits.ts'
@@ -150,6 +150,7 @@ function serverOf(parts: Parts, { id, multiaddrs }: PeerInfo, named: Map<string,
 function isServerAddress({ isLan, neighborhood }: Parts, address: Multiaddr): boolean {
   if (!address.getComponents().some(({ name }) => name === 'tcp' || name === 'dnsaddr')) return false
   if (relayOfAddress(address)) return false
+  if (!ipOfAddress(address)) return true
   return isLan ? neighborhood.isLan(address) : !isPrivate(address)
 }
 

@@ -2,7 +2,7 @@
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Transport } from '@libp2p/interface'
 import { type KadDHTInit, kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -45,7 +45,7 @@ import {
   createTransports,
   type Libp2pComponents,
   pushAddresses,
-  tcpWithDialOrder,
+  withCheckedNames,
   withDialOrder,
 } from './transports.ts'
 
@@ -77,6 +77,7 @@ export interface Node {
   webSocket: WebSocketTransport
   rendezvous: RendezvousTransport
   ownCopy: OwnCopy
+  neighborhood: Neighborhood
   door: Door
   /** The addresses at which others have reached this peer. Call `announce` after changing them. */
   confirmed: Multiaddr[]
@@ -101,6 +102,8 @@ export async function createNode(
     { self: peerIdOf(identity), private: keyring !== undefined, announce },
   )
   const neighborhood = new Neighborhood(deps)
+  const dialing = (one: Transport): Transport =>
+    withDialOrder(order, keyring ? one : withCheckedNames(neighborhood, one))
   const node = await createLibp2p({
     start: false,
     privateKey: privateKeyOf(identity),
@@ -108,8 +111,8 @@ export async function createNode(
     addresses: { listen, announceFilter: transports.announced },
     datastore,
     transports: [
-      tcpWithDialOrder(order, tcp),
-      () => withDialOrder(order, webSocket),
+      (components) => dialing(tcp.attach(components)),
+      () => dialing(webSocket),
       transports.transport,
       (components) => rendezvous.attach(components),
     ],
@@ -143,6 +146,7 @@ export async function createNode(
     components,
     ...direct,
     ownCopy,
+    neighborhood,
     confirmed: transports.confirmed,
     announce: () => pushAddresses(node as unknown as Libp2p),
     announceOnly: (addresses) => {

@@ -4,17 +4,18 @@
 import type { Libp2p, Transport, Upgrader } from '@libp2p/interface'
 import type { AddressManager, ConnectionManager, Registrar, TransportManager } from '@libp2p/interface-internal'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { abortable } from '../../../base/abort.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import { bareAddress } from '../addresses.ts'
 import type { DialOrder } from '../connections/dial-order.ts'
+import type { Neighborhood } from '../neighborhood.ts'
 import { libp2pPeerId } from '../peer-id.ts'
 import { announcedAddresses } from '../reach/announced-addresses.ts'
 import { CircuitTransport } from '../relay/transport.ts'
 import type { RendezvousTransport } from '../rendezvous/transport.ts'
 import { isWebSocket } from '../websocket/address.ts'
-import type { TcpTransport } from './tcp.ts'
 
 /** Components that libp2p hands only to modules that it creates. */
 export interface Libp2pComponents {
@@ -60,14 +61,6 @@ export function createTransports(
   }
 }
 
-/** TCP that remembers which addresses have failed. */
-export function tcpWithDialOrder(
-  order: DialOrder,
-  tcp: TcpTransport,
-): (components: Parameters<TcpTransport['attach']>[0]) => Transport {
-  return (components) => withDialOrder(order, tcp.attach(components))
-}
-
 export function withDialOrder<T extends Transport>(order: DialOrder, transport: T): T {
   const dial = transport.dial.bind(transport)
   transport.dial = async (address, options) => {
@@ -79,6 +72,16 @@ export function withDialOrder<T extends Transport>(order: DialOrder, transport: 
       order.failed(address)
       throw error
     }
+  }
+  return transport
+}
+
+/** Makes a transport of the open network check DNS names before it dials them. */
+export function withCheckedNames<T extends Transport>(neighborhood: Neighborhood, transport: T): T {
+  const dial = transport.dial.bind(transport)
+  transport.dial = async (address, options) => {
+    await abortable(neighborhood.check(address), options.signal)
+    return await dial(address, options)
   }
   return transport
 }

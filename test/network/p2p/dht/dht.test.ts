@@ -145,6 +145,15 @@ test('open peers find each other in the DHT of the local network', async () => {
     )
 })
 
+test('an open peer joins the DHT of the local network through a DNS name, as in Docker', async () => {
+  const network = { kind: 'open' }
+  await using server = await testHost({ network })
+  await using client = await testHost({ network })
+
+  await client.network.connect(addressOf(server).replace('/ip4/127.0.0.1', '/dns4/localhost'))
+  await until('the client knows the server', () => client.dht.size() === 1)
+})
+
 test('messages are encoded as in the specification', () => {
   const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
   const entry = providerEntry(Uint8Array.of(0xaa), [Uint8Array.of(0xbb, 0xcc)])

@@ -10,7 +10,8 @@ import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
 
 const clock = new VirtualClock()
-const neighborhood = new Neighborhood({ clock, interfaces: () => ['127.0.0.1/8', '192.168.1.7/24'] })
+const ipsOfName = async (name) => [name.endsWith('.vpn') ? '100.64.0.9' : '11.3.0.2']
+const neighborhood = new Neighborhood({ clock, ipsOf: ipsOfName, interfaces: () => ['127.0.0.1/8', '192.168.1.7/24'] })
 const newId = () => libp2pPeerId(peerIdOf(newIdentity()))
 const at = (ip) => multiaddr(`/ip4/${ip}/tcp/4001`)
 const ipsOf = ({ multiaddrs }) => multiaddrs.map((address) => address.getComponents()[0].value)
@@ -61,11 +62,28 @@ test('a neighbor on the LAN, in a VPN or in Docker may name private addresses', 
     })
 })
 
-test('the same holds for hubs', () => {
-  const believed = (url) => named.filter((ip) => neighborhood.believesHub(`${at(ip)}`, url))
-  for (const url of ['http://localhost:8101', 'http://10.0.0.1', 'http://[fd00::1]'])
-    assert.deepEqual(believed(url), named)
-  assert.deepEqual(believed('https://router.test'), ['11.2.0.2', '192.168.1.8'])
+test('the same holds for hubs', async () => {
+  const believed = async (url) => {
+    const believes = await neighborhood.believesHub(url)
+    return named.filter((ip) => believes(`${at(ip)}`))
+  }
+  for (const url of ['http://nas.vpn:8101', 'http://10.0.0.1', 'http://[fd00::1]'])
+    assert.deepEqual(await believed(url), named)
+  assert.deepEqual(await believed('https://router.test'), ['11.2.0.2', '192.168.1.8'])
+})
+
+test('a DNS name counts as what it stands for, and a local relay makes nobody a neighbor', async () => {
+  const typed = multiaddr('/dns4/typed.vpn/tcp/1')
+  const heard = multiaddr('/dns4/heard.vpn/tcp/1')
+  await neighborhood.check(typed)
+  for (const address of [typed, heard]) neighborhood.believes(address, [at('11.1.0.2')])
+
+  await assert.rejects(neighborhood.check(heard), /private or local/)
+  await neighborhood.check(typed)
+  assert.ok(neighborhood.isLan(typed) && neighborhood.believes(at('10.9.0.2'), [typed]))
+
+  const relayed = at('192.168.1.9').encapsulate(`/p2p/${newId()}/p2p-circuit`)
+  assert.ok(!neighborhood.isLan(relayed) && !neighborhood.believes(at('10.9.0.2'), [relayed]))
 })
 
 test('a new peer serves the public DHT after a minute, unless it is the first server', async () => {
