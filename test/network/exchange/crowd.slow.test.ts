@@ -46,6 +46,15 @@ for (const [name, first] of Object.entries({
     assert.ok(copies < 1.6 && seconds < 26, `${copies} copies in ${seconds} s`)
   })
 
+test('the delays of weak helpers do not add up behind a fast seeder', async () => {
+  const link = { bytesPerSecond: 50_000, delayMs: 5, isLimit: true }
+  const fetchers = Array.from({ length: 6 }, () => ({ ...link, startMs: 0 }))
+  const seeder = { ...link, bytesPerSecond: 20_000_000 }
+
+  const { fetched } = await playCrowd({ blocks: 32, blockBytes: 256 * KiB, seeder, fetchers })
+  for (const { outcome, endMs } of fetched) assert.ok(outcome === 'ok' && endMs < 6_000, `${outcome} in ${endMs} ms`)
+})
+
 test('drawn crowds pass every checker', async () => {
   const judged = new Set()
   for (const seed of [1, 2, 20, 30]) {

@@ -11,11 +11,12 @@ import type { PeerId } from '../../../core/peer.ts'
 import type { Channel } from '../../../core/ports.ts'
 import { timeSample } from '../blocks-client.ts'
 import { type Referral, tagOf } from '../blocks-protocol.ts'
+import { exchangeLimits } from '../limits.ts'
 import type { Helped, Seeder, Supplier, SupplierEvents } from '../supplier.ts'
 import type { Crowd } from './crowd.ts'
-import { HelperStream } from './helper-stream.ts'
 import { crowdLimits, crowdTimes } from './limits.ts'
 import { Patience, type Speed } from './patience.ts'
+import { ReferredStream } from './referred-stream.ts'
 
 export interface CrowdSupplierDeps {
   crowd: Crowd
@@ -48,7 +49,7 @@ export class CrowdSupplier implements Supplier {
   readonly #direct: Request[] = []
   /** The requests that helpers owe, oldest first. */
   readonly #referred = new Map<Request, Referral>()
-  readonly #helpers = new Map<number, HelperStream<Request>>()
+  readonly #helpers = new Map<number, ReferredStream<Request>>()
   /** Ends the running measurement of the seeder. */
   #measuring: AbortController | undefined
   /** When the seeder could begin with its next block. */
@@ -183,7 +184,7 @@ export class CrowdSupplier implements Supplier {
   }
 
   /** Undefined if the helper is refused, or is none of the peers that this one may ask. */
-  #helper(tag: number): HelperStream<Request> | undefined {
+  #helper(tag: number): ReferredStream<Request> | undefined {
     const { crowd, helpersFor, open } = this.#deps
     if (crowd.refusalOf(tag)) return undefined
     if (this.#helpers.has(tag)) return this.#helpers.get(tag)
@@ -191,7 +192,7 @@ export class CrowdSupplier implements Supplier {
     const from = helpersFor(this.peer).find((peer) => tagOf(peer) === tag)
     if (!from) return undefined
 
-    const helper = new HelperStream<Request>(from, open, {
+    const helper = new ReferredStream<Request>(from, open, {
       onBlock: (request, block) => this.#deliver(request, block.bytes, block.memory, { block, from }),
       onMissing: (request) => this.#askSeeder([request], 'want'),
       onBytes: (bytes) => this.#events.onBytes?.(bytes),
@@ -231,9 +232,16 @@ export class CrowdSupplier implements Supplier {
       this.#direct.length > 0 && this.#deps.clock.monotonicMs() - this.#busySinceMs > crowdTimes.checkMs
     if (!oldest || this.#measuring || isSeederBusy) return
 
-    const verdict = this.#patience.check(oldest, this.#helpers.get(oldest.tag)!)
-    if (verdict === 'refuse') this.#refuse(oldest.tag, 'it is slower than the seeder')
+    const { isWaiting } = this.#helpers.get(oldest.tag)!
+    const owedBytes = this.#referred.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    const verdict = this.#patience.check(oldest, { isWaiting, owedBytes })
     if (verdict === 'measure') void this.#measure()
+    if (verdict !== 'refuse') return
+
+    // If the seeder sends a whole window faster than another helper could be judged, none is tried for the moment.
+    if (this.#speed.msFor(exchangeLimits.fetchWindowBytes) < crowdTimes.slackMs)
+      this.#company = { hasAny: false, untilMs: this.#deps.clock.monotonicMs() + crowdTimes.silentMs }
+    this.#refuse(oldest.tag, 'it is slower than the seeder')
   }
 
   async #measure(): Promise<void> {

@@ -32,7 +32,7 @@ export const crowdLimits = {
 
 export const crowdTimes = {
   /** How long after its last request a fetcher is still named as a helper, and keeps blocks in memory. */
-  lingerMs: 15_000,
+  lingerMs: 30_000,
   /** How long the measured speed of a seeder is valid after it was last used. */
   speedMs: 60_000,
   /** How long a helper is refused after it was slow, wrong or unknown. */

@@ -71,7 +71,7 @@ export class Patience {
    * Call this every `checkMs` while a helper owes a block. It counts calls instead of reading a clock, so that a pause
    * of this process is not blamed on a helper.
    */
-  check({ depth, sizeBytes }: Referral, { isWaiting }: { isWaiting: boolean }): Verdict {
+  check({ depth, sizeBytes }: Referral, { isWaiting, owedBytes }: { isWaiting: boolean; owedBytes: number }): Verdict {
     if (isWaiting) this.#behind.excusedMs += crowdTimes.checkMs
     this.#behind.ms += crowdTimes.checkMs
     this.#unmeasured.ms += crowdTimes.checkMs
@@ -79,7 +79,9 @@ export class Patience {
 
     const lostMs = this.#behind.ms - tolerance * this.#speed.msFor(this.#behind.bytes)
     const { firstMs, perDepthMs } = crowdTimes.waitingSlack
-    const excusedMs = Math.min(this.#behind.excusedMs, firstMs + depth * perDepthMs)
+    // A fast seeder is not worth sparing for long.
+    const excusableMs = Math.min(firstMs + depth * perDepthMs, 3 * this.#speed.msFor(owedBytes))
+    const excusedMs = Math.min(this.#behind.excusedMs, excusableMs)
     const slackMs = crowdTimes.slackMs + excusedMs + 2 * this.#speed.msFor(sizeBytes)
     if (lostMs > slackMs) return this.#onOverdue()
     if (lostMs <= 0) this.#startOver()

@@ -15,7 +15,7 @@ interface HelperEvents<R> extends Required<Pick<SupplierEvents, 'lend' | 'onByte
   onMissing(request: R): void
 }
 
-export class HelperStream<R extends { cid: CID }> {
+export class ReferredStream<R extends { cid: CID }> {
   readonly peer: PeerId
   /** The unanswered requests, in order. */
   readonly owed: R[] = []
