@@ -36,6 +36,7 @@ import { CrowdSupplier } from './crowd/crowd-supplier.ts'
 import { ExchangeError } from './errors.ts'
 import { Session } from './fetch-session.ts'
 import { GatewaySupplier } from './gateway-supplier.ts'
+import { Gateways } from './gateways.ts'
 import { IdleSuppliers } from './idle-suppliers.ts'
 import { LastSupplier } from './last-supplier.ts'
 import { exchangeLimits } from './limits.ts'
@@ -140,6 +141,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
   readonly #scope: Scope
   readonly #siblings = new Siblings()
   readonly #idle: IdleSuppliers
+  readonly #gateways: Gateways | undefined
 
   constructor(deps: Parts, bitswap: Bitswap, status: ExchangeStatus, scope: Scope) {
     const network = withStreamSlots(deps.network, (peer) => this.#idle.closeOne(peer))
@@ -147,6 +149,7 @@ export class Exchange implements Fetcher, AsyncDisposable {
     this.#bitswap = bitswap
     this.#status = status
     this.#scope = scope
+    this.#gateways = deps.https && new Gateways({ ...deps, https: deps.https })
     this.#idle = scope.use(new IdleSuppliers(deps.clock, network.isAwaited))
     this.lastSupplier = scope.use(
       new LastSupplier({
@@ -295,14 +298,16 @@ export class Exchange implements Fetcher, AsyncDisposable {
 
   /** Prefers libp2p, and falls back on the provider's HTTPS addresses. */
   async #connectAnyWay(provider: PeerInfo, events: SupplierEvents, { signal }: Abortable): Promise<Supplier> {
-    const { https, download, clock } = this.#deps
     const { peer, addresses } = provider
     const overLibp2p = (): Promise<Supplier> => this.#connect(provider, events, { signal, joinsCrowds: true })
-    if (!https || !addresses.some(httpsUrlOf)) return await overLibp2p()
+    if (!this.#gateways || !addresses.some(httpsUrlOf)) return await overLibp2p()
 
     const urls = addresses.flatMap((address) => httpsUrlOf(address) ?? [])
     const supplier = urls.length < addresses.length ? await overLibp2p().catch(useFallback) : undefined
-    return supplier ?? new GatewaySupplier({ https, download, clock }, { peer, urls }, events)
+    if (supplier) return supplier
+
+    const reached = await this.#gateways.reach(urls.slice(0, exchangeLimits.gatewayUrlsMax), { signal })
+    return new GatewaySupplier(this.#gateways, { peer, urls: reached }, events)
   }
 
   async #connect(

@@ -71,8 +71,8 @@ export const exchangeLimits = {
    * for the sender to discover its corrupt blocks, since a retried fetch asks for them first.
    */
   checkedBlocksMax: 4,
-  /** The longest CID accepted in a Bitswap message: an identity CID's data plus its prefix. */
-  cidBytesMax: 160,
+  /** The longest CID accepted in a Bitswap message: an identity CID's data plus its prefix, as in boxo. */
+  cidBytesMax: 168,
 
   /** Size of a Bitswap message in either direction: the limit of go-bitswap and Helia. */
   bitswapMessageBytesMax: 4 * MiB,
@@ -84,6 +84,10 @@ export const exchangeLimits = {
   bitswapRepeatMs: 4_000,
   /** Concurrent requests of one fetch to a provider that speaks HTTPS. Kubo's figure. */
   gatewayRequestsMax: 16,
+  /** The addresses of an HTTPS provider that are tried, the time for each, and the attempts for one block. */
+  gatewayUrlsMax: 3,
+  gatewayProbeMs: 8_000,
+  gatewayAttempts: 4,
   /** Bounds the pause that a busy HTTPS provider asks for. */
   gatewayRetry: { firstMs: 1_000, mostMs: 60_000 },
   /** Providers that a fetch tries before it may give up. The DHT names those that have left for two more days. */

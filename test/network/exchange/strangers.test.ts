@@ -139,19 +139,22 @@ async function overHttps(answer) {
   const dag = dagOf({ leaves: 40 })
   const https = async (url, { accept }) => {
     assert.equal(accept, 'application/vnd.ipld.raw')
-    const { bytes } = dag.blocks.find(({ cid }) => url.endsWith(`/ipfs/${cid}?format=raw`))
-    return { status: 200, body: [bytes], ...(await answer(url)) }
+    const block = dag.blocks.find(({ cid }) => url.endsWith(`/ipfs/${cid}?format=raw`))
+    return { status: 200, body: block ? [block.bytes] : [], ...(await answer(url)) }
   }
 
   const provider = { peer: 'store', addresses: ['/dns/one.test/https', '/dns/two.test/https'] }
   const fetcher = await world.peer('fetcher', { https, findProviders: naming(provider) })
+  const fromMs = world.clock.monotonicMs()
   await fetchAll(world, fetcher, dag)
   await assertHas(fetcher, dag)
+  return world.clock.monotonicMs() - fromMs
 }
 
 test('an HTTPS provider is used although it is sometimes busy, or one of its addresses fails', async () => {
   let count = 0
   await overHttps(() => ++count % 5 === 0 && { status: 429, retryAfter: '2', body: [] })
+  assert.equal(await overHttps(() => ++count % 7 === 0 && { status: 500 }), 0, 'a passing error causes no wait')
   await overHttps((url) => url.includes('one.test') && { status: 500 })
 })
 
@@ -161,10 +164,10 @@ test('wrong, endless, missing and late answers over HTTPS end in an error', asyn
   }
   for (const [answer, reason] of [
     [() => ({ body: [Buffer.from('forged')] }), /does not match the hash/],
-    [() => ({ body: endless() }), /larger than any block/],
+    [() => ({ body: endless() }), /the limit is 2097152/],
     [() => ({ status: 404 }), /lacks it/],
-    [() => ({ status: 503 }), /sent nothing/],
-    [() => new Promise(() => {}), /sent nothing/],
+    [() => ({ status: 429, retryAfter: '50' }), /is busy/],
+    [() => new Promise(() => {}), /could not be reached .*two\.test/],
   ])
     await assert.rejects(overHttps(answer), reason)
 })
