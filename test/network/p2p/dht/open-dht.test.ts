@@ -17,7 +17,10 @@ const at = (ip) => multiaddr(`/ip4/${ip}/tcp/4001`)
 const ipsOf = ({ multiaddrs }) => multiaddrs.map((address) => address.getComponents()[0].value)
 const named = ['11.2.0.2', '10.9.0.2', '192.168.1.8', '127.0.0.1']
 
-/** A mock of kad-dht that is connected to one server, which names a peer at all kinds of addresses. */
+/**
+ * A mock of kad-dht that is connected to one server. That names a peer at all kinds of addresses, and a client of its
+ * relay. If such clients were dialed as servers, all of them would connect to each other.
+ */
 async function connectedTo(ip, protocol) {
   const peerId = newId()
   const contact = { peerId, kadId: sha256(peerId.toMultihash().bytes) }
@@ -33,8 +36,10 @@ async function connectedTo(ip, protocol) {
   fitToOpenNetwork({ node, neighborhood, clock }, { kad, protocol })
 
   const others = [{ id: newId(), multiaddrs: named.map(at) }]
+  const relayed = { id: newId(), multiaddrs: [at(ip).encapsulate(`/p2p/${peerId}/p2p-circuit`)] }
   async function* query({ peer }) {
-    if (peer.id === peerId) yield { name: 'PEER_RESPONSE', from: peerId, closer: others, providers: others }
+    if (peer.id === peerId)
+      yield { name: 'PEER_RESPONSE', from: peerId, closer: [...others, relayed], providers: others }
   }
   const [answer] = await Array.fromAsync(kad.queryManager.run(Uint8Array.of(1), query))
 
