@@ -1,9 +1,11 @@
 // To whom a seeder refers, and who stays out of crowds.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { crowdProtocol, encodeQuestion, tagOf } from '../../../src/network/exchange/blocks-protocol.ts'
 import { crowdLimits, crowdTimes } from '../../../src/network/exchange/crowd/limits.ts'
+import { PassingBlocks } from '../../../src/network/exchange/crowd/passing-blocks.ts'
 import { Referrals } from '../../../src/network/exchange/crowd/referrals.ts'
 import { dagOf } from './dags.ts'
 import { assertHas, World } from './world.ts'
@@ -36,6 +38,17 @@ test('a peer that has stopped asking is not named', () => {
   referrals.refer('a', block, 0)
   assert.equal(referrals.refer('b', block, 1).tag, tagOf('a'))
   assert.equal(referrals.refer('c', block, 1 + crowdTimes.lingerMs), undefined)
+})
+
+test('a received block is passed on only for a while', () => {
+  let nowMs = 0
+  const passing = new PassingBlocks({ monotonicMs: () => nowMs })
+  const [{ cid, bytes }] = dagOf({ leaves: 1 }).leaves
+  passing.settle(cid, bytes)
+  assert.deepEqual(passing.get(cid), new Uint8Array(bytes))
+
+  nowMs += crowdTimes.lingerMs
+  assert.equal(passing.get(cid), undefined)
 })
 
 async function twoFetchers(world, { areConnected = true, options = {} } = {}) {

@@ -157,7 +157,7 @@ export class CrowdSupplier implements Supplier {
 
     this.#referred.delete(request)
     this.#deps.crowd.recent.settle(request.cid, bytes)
-    if (bytes) this.#deps.crowd.noteUse()
+    if (bytes) this.#deps.crowd.noteUse(bytes.byteLength)
   }
 
   #onReferrals(referrals: Referral[]): void {

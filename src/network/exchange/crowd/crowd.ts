@@ -23,7 +23,7 @@ export interface Referrer {
 }
 
 export class Crowd implements Disposable {
-  readonly recent = new PassingBlocks()
+  readonly recent: PassingBlocks
   readonly #clock: Clock
   #referrals = new Referrals()
   readonly #speeds = new Lru<PeerId, { speed: Speed; usedMs: number }>(crowdLimits.peersRemembered)
@@ -31,17 +31,19 @@ export class Crowd implements Disposable {
   readonly #failed = new Lru<number, { failures: number; untilMs: number; isSlow: boolean }>(
     crowdLimits.peersRemembered,
   )
+  #usedBytes = 0
   #wasUsed = false
   #cancelRelease: (() => void) | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.recent = new PassingBlocks(clock)
   }
 
   referrerFor(peer: PeerId): Referrer {
     return {
       refer: (cid, sizeBytes) => {
-        this.noteUse()
+        this.noteUse(sizeBytes)
         return this.#referrals.refer(peer, { key: keyOfBlock(cid), sizeBytes }, this.#clock.monotonicMs())
       },
       refuse: (refusal) => this.#referrals.refuse(peer, refusal, this.#clock.monotonicMs()),
@@ -82,10 +84,11 @@ export class Crowd implements Disposable {
     return { tag, forMs, isSlow }
   }
 
-  /** Keeps the recent blocks and the referrals for at least `lingerMs` from now. */
-  noteUse(): void {
+  /** Records that a block was remembered. Its memory is released once no other has followed for `lingerMs`. */
+  noteUse(sizeBytes: number): void {
     this.#wasUsed = true
-    if (!this.#cancelRelease) this.#releaseWhenUnused()
+    this.#usedBytes += Math.max(sizeBytes, crowdLimits.blockBytesMin)
+    if (!this.#cancelRelease && this.#usedBytes >= crowdLimits.releasedBytesMin) this.#releaseWhenUnused()
   }
 
   [Symbol.dispose](): void {
@@ -100,6 +103,7 @@ export class Crowd implements Disposable {
       this.#cancelRelease = undefined
       this.#referrals = new Referrals()
       this.recent.clear()
+      this.#usedBytes = 0
     })
   }
 }

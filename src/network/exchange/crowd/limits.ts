@@ -26,6 +26,8 @@ export const crowdLimits = {
   missesMax: 8,
   /** Received blocks that are kept in memory for other fetchers. */
   recentBytesMax: 32 * MiB,
+  /** Less memory than this is not worth waking up for. */
+  releasedBytesMin: 256 * KiB,
   /** How much of a seeder's data measures its speed. */
   sampleBytes: { least: 48 * KiB, most: 1 * MiB },
 } as const

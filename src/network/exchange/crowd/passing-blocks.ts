@@ -1,18 +1,28 @@
 // What a helper can pass on besides its stored blocks: the blocks that it is receiving, and those that it has just
 // received. These reach the store late or never, for example in a lean or private folder. Like stored blocks, they are
 // verified by the peer that receives them.
+
 import type { CID } from 'multiformats/cid'
+import type { Clock } from '../../../base/clock.ts'
 import { Lru } from '../../../base/lru.ts'
 import { keyOfBlock } from '../../../core/block.ts'
-import { crowdLimits } from './limits.ts'
+import { crowdLimits, crowdTimes } from './limits.ts'
 
 /** Memory charged for each block in addition to its bytes. */
 const entryBytes = 256
 
 export class PassingBlocks {
-  readonly #received = new Lru<string, Uint8Array>(crowdLimits.recentBytesMax, (one) => one.byteLength + entryBytes)
+  readonly #clock: Clock
+  readonly #received = new Lru<string, { bytes: Uint8Array; atMs: number }>(
+    crowdLimits.recentBytesMax,
+    ({ bytes }) => bytes.byteLength + entryBytes,
+  )
   /** The requested blocks. The promise is made only when another peer waits. */
   readonly #coming = new Map<string, PromiseWithResolvers<void> | undefined>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
 
   /** Records a request. `settle` must follow. */
   expect(cid: CID): void {
@@ -23,7 +33,7 @@ export class PassingBlocks {
   /** Ends a request, and keeps a copy of the block if it has arrived. */
   settle(cid: CID, bytes: Uint8Array | undefined): void {
     const key = keyOfBlock(cid)
-    if (bytes) this.#received.set(key, new Uint8Array(bytes))
+    if (bytes) this.#received.set(key, { bytes: new Uint8Array(bytes), atMs: this.#clock.monotonicMs() })
 
     this.#coming.get(key)?.resolve()
     this.#coming.delete(key)
@@ -39,8 +49,10 @@ export class PassingBlocks {
     return arrival.promise
   }
 
+  /** A block expires, because its user may have deleted it. */
   get(cid: CID): Uint8Array | undefined {
-    return this.#received.peek(keyOfBlock(cid))
+    const received = this.#received.peek(keyOfBlock(cid))
+    return received && this.#clock.monotonicMs() - received.atMs < crowdTimes.lingerMs ? received.bytes : undefined
   }
 
   clear(): void {
