@@ -19,9 +19,10 @@ function internals(): Internals {
   const upgrader = { getConnectionEncrypters: () => encrypters, getStreamMuxers: () => muxers, upgradeOutbound }
   const kb = { verify: nothing, toIterable: nothing }
   const kad = {
-    routingTable: { kb, remove: nothing, safeDispatchEvent: nothing },
+    routingTable: { kb, remove: nothing, queueRoutingTableUpdate: nothing, safeDispatchEvent: nothing },
     network: { safeDispatchEvent: nothing },
     rpc: { handleMessage: nothing },
+    queryManager: { run: nothing },
   }
   return {
     logger,
@@ -45,6 +46,7 @@ test('the error names the changed part and says what to do', async () => {
   const table = { ...kad.routingTable, kb: { toIterable: nothing } }
   await assert.rejects(without({ gossip: {} as Internals['gossip'] }), isTold('getMeshPeers'))
   await assert.rejects(without({ kads: [{ ...kad, routingTable: table } as unknown as typeof kad] }), isTold('verify'))
+  await assert.rejects(without({ kads: [{ ...kad, queryManager: {} }] }), isTold('run'))
   const upgrader = (change: object) => ({ upgrader: { ...parts.upgrader, ...change } as Upgrader })
   await assert.rejects(without(upgrader({ getConnectionEncrypters: () => new Map() })), isTold('encrypters'))
   await assert.rejects(without(upgrader({ upgradeOutbound: async () => ({ muxer: {} }) })), isTold('ping'))
