@@ -169,7 +169,7 @@ export class CrowdSupplier implements Supplier {
 
       const helper = unusable.has(referral.tag) ? undefined : this.#helper(referral.tag)
       if (helper) {
-        helper.add(request)
+        helper.add(request, referral.sizeBytes)
         this.#referred.set(request, referral)
       } else {
         unusable.add(referral.tag)

@@ -22,6 +22,8 @@ export const crowdLimits = {
   depthMax: 8,
   /** Referrals that a fetcher follows for one block before it insists on the seeder. */
   referralsMax: 3,
+  /** What is requested from a helper before it has delivered, rounded up to whole blocks. */
+  firstRequestBytes: 32 * KiB,
   /** Consecutive blocks that a helper may lack before it is refused. */
   missesMax: 8,
   /** Received blocks that are kept in memory for other fetchers. */

@@ -22,7 +22,9 @@ export class ReferredStream<R extends { cid: CID }> {
   readonly #events: HelperEvents<R>
   readonly #stop = new AbortController()
   #stream: BlocksSupplier | undefined
-  #unsent: CID[] = []
+  readonly #unsent: { cid: CID; sizeBytes: number }[] = []
+  /** What may still be requested. It grows with each block, so that a weak uplink is not clogged before it is noticed. */
+  #creditBytes: number = crowdLimits.firstRequestBytes
   #misses = 0
   #silentMs = 0
   #sinceSignMs = Number.POSITIVE_INFINITY
@@ -50,13 +52,21 @@ export class ReferredStream<R extends { cid: CID }> {
   }
 
   /** Queues a request until `send` is called. */
-  add(request: R): void {
+  add(request: R, sizeBytes: number): void {
     this.owed.push(request)
-    this.#unsent.push(request.cid)
+    this.#unsent.push({ cid: request.cid, sizeBytes })
   }
 
   send(): void {
-    this.#stream?.ask(this.#unsent.splice(0))
+    if (!this.#stream) return
+
+    const cids: CID[] = []
+    while (this.#unsent.length > 0 && (this.#creditBytes > 0 || this.#unsent.length === this.owed.length)) {
+      const { cid, sizeBytes } = this.#unsent.shift()!
+      this.#creditBytes -= sizeBytes
+      cids.push(cid)
+    }
+    this.#stream.ask(cids)
   }
 
   close(): void {
@@ -88,6 +98,9 @@ export class ReferredStream<R extends { cid: CID }> {
 
     const block = bytes && Block.verify(cid, bytes, memory)
     const request = this.owed.shift()!
+    this.#creditBytes += 2 * (bytes?.byteLength ?? 0)
+    this.send()
+
     if (block) await this.#events.onBlock(request, block)
     else this.#events.onMissing(request)
   }
