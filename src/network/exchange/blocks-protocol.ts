@@ -50,7 +50,7 @@ export interface Referral {
 export interface Refusal {
   tag: number
   forMs: number
-  /** False if the client merely cannot ask the helper. */
+  /** False if the helper may not be at fault, as when the client is not connected to it. */
   isSlow: boolean
 }
 

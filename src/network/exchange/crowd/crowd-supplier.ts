@@ -209,7 +209,8 @@ export class CrowdSupplier implements Supplier {
     helper.close()
     this.#deps.log.debug(`stopped fetching blocks from the helper ${helper.peer}: ${reason}`)
 
-    this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: true }))
+    // A helper that waits for another one may serve other fetchers well.
+    this.#seeder.refuse(this.#deps.crowd.refuse(tag, { isSlow: !helper.isWaiting }))
     this.#askAgain(helper.owed)
   }
 
