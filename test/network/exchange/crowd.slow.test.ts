@@ -57,7 +57,7 @@ test('the delays of weak helpers do not add up behind a fast seeder', async () =
 
 test('drawn crowds pass every checker', async () => {
   const judged = new Set()
-  for (const seed of [1, 2, 20, 30, 55, 98]) {
+  for (const seed of [1, 2, 20, 30, 55, 98, 490]) {
     const result = await runCrowd({ seed, peers: 8, steps: 64 })
     assert.deepEqual(result.findings, [], result.story.join('\n'))
     for (const checker of Object.keys(result.judged)) judged.add(checker)

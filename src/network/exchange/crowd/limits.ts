@@ -43,6 +43,8 @@ export const crowdTimes = {
   refusal: { firstMs: 30_000, mostMs: 600_000 },
   /** How often a fetcher checks whether its helpers keep up. */
   checkMs: 250,
+  /** A helper is asked for as much as it delivers in this time. */
+  queueMs: 1_000,
   /** The delay that helpers may always cause. */
   slackMs: 750,
   /** How often a helper says that it is waiting for a block itself. */

@@ -23,8 +23,10 @@ export class ReferredStream<R extends { cid: CID }> {
   readonly #stop = new AbortController()
   #stream: BlocksSupplier | undefined
   readonly #unsent: { cid: CID; sizeBytes: number }[] = []
-  /** What may still be requested. It grows with each block, so that a weak uplink is not clogged before it is noticed. */
-  #creditBytes: number = crowdLimits.firstRequestBytes
+  /** The sizes of the requests that were sent and are not answered, in order, and their sum. */
+  readonly #asked = { sizes: [] as number[], bytes: 0 }
+  /** What the helper has delivered in about the last `queueMs`. Asking for much more would clog a weak uplink. */
+  #recentBytes = 0
   #misses = 0
   #silentMs = 0
   #sinceSignMs = Number.POSITIVE_INFINITY
@@ -46,6 +48,7 @@ export class ReferredStream<R extends { cid: CID }> {
 
   /** Call this every `checkMs`. Reports a silent helper as gone. */
   check(): void {
+    this.#recentBytes *= 1 - crowdTimes.checkMs / crowdTimes.queueMs
     this.#sinceSignMs += crowdTimes.checkMs
     this.#silentMs = this.owed.length > 0 ? this.#silentMs + crowdTimes.checkMs : 0
     if (this.#silentMs > crowdTimes.silentMs) this.#events.onGone(new ExchangeError('PEER_BROKEN', 'it sends nothing'))
@@ -61,9 +64,10 @@ export class ReferredStream<R extends { cid: CID }> {
     if (!this.#stream) return
 
     const cids: CID[] = []
-    while (this.#unsent.length > 0 && (this.#creditBytes > 0 || this.#unsent.length === this.owed.length)) {
+    while (this.#unsent.length > 0 && this.#asked.bytes < crowdLimits.firstRequestBytes + this.#recentBytes) {
       const { cid, sizeBytes } = this.#unsent.shift()!
-      this.#creditBytes -= sizeBytes
+      this.#asked.sizes.push(sizeBytes)
+      this.#asked.bytes += sizeBytes
       cids.push(cid)
     }
     this.#stream.ask(cids)
@@ -98,7 +102,8 @@ export class ReferredStream<R extends { cid: CID }> {
 
     const block = bytes && Block.verify(cid, bytes, memory)
     const request = this.owed.shift()!
-    this.#creditBytes += 2 * (bytes?.byteLength ?? 0)
+    this.#asked.bytes -= this.#asked.sizes.shift()!
+    this.#recentBytes += bytes?.byteLength ?? 0
     this.send()
 
     if (block) await this.#events.onBlock(request, block)
