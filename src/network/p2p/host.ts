@@ -18,7 +18,7 @@ import type { PeerId, PeerInfo } from '../../core/peer.ts'
 import type { Admission, Network, Signer, Table } from '../../core/ports.ts'
 import type { Envelopes } from '../../core/rights.ts'
 import { times } from '../../core/times.ts'
-import { bareAddress, dialableAddresses, parseAddress, peerOfAddress, withoutLoopback } from './addresses.ts'
+import { bareAddress, dialableAddresses, isAddress, parseAddress, peerOfAddress, withoutLoopback } from './addresses.ts'
 import { AutoDialer } from './connections/auto-dial.ts'
 import { closeIdleConnections } from './connections/close-idle.ts'
 import { limitConnections } from './connections/limit.ts'
@@ -206,7 +206,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
       reachable.limitRelaying(relayRate)
     },
     status: () => statusOf({ network, dht, autoDialer, reachable, rendezvous, isOpen: !keyring }),
-    stayConnected: (targets) => autoDialer.stayConnected(targets) && reachable.hubsChanged(),
+    stayConnected: (targets) => stayConnected({ ...created, autoDialer }, targets) && reachable.hubsChanged(),
     reach: reachable.reach,
     onOwnCopy: (listen) => ownCopy.onDetected(listen),
     suspectCopyAt: (addresses) => ownCopy.suspect(dialableAddresses(network.self, addresses)),
@@ -344,6 +344,17 @@ function startLocalDiscovery(deps: HostDeps & LocalParts, onPeer: (info: PeerInf
     },
   })
   runWorkers(scope, deps, [scope.use(discovery)])
+}
+
+/** True if there is a new target. The user has chosen them, so their DNS names may stand for private addresses. */
+function stayConnected(
+  { neighborhood, autoDialer }: { neighborhood: Neighborhood; autoDialer: AutoDialer },
+  targets: readonly (string | PeerInfo)[],
+): boolean {
+  const addresses = targets.flatMap((target) => (typeof target === 'string' ? target : target.addresses))
+  for (const address of addresses.filter(isAddress)) neighborhood.trust(parseAddress(address))
+
+  return autoDialer.stayConnected(targets)
 }
 
 function autoDialerOf(deps: HostDeps & Pick<LocalParts, 'node' | 'network'>, options: HostOptions): AutoDialer {

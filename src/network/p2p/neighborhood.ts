@@ -1,14 +1,14 @@
 // Tells neighbors from strangers in the open network. The private addresses that a stranger names belong to its network
 // and not to ours, and hosting companies treat dials to them as a scan.
 
-import { lookup } from 'node:dns/promises'
-import { isIP } from 'node:net'
+import { isIP, type LookupFunction } from 'node:net'
 import { isPrivate } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Clock } from '../../base/clock.ts'
 import { useFallback } from '../../base/failures.ts'
 import { Lru } from '../../base/lru.ts'
 import { ipOfAddress, isAddress, isLocalAddress, isLoopbackAddress, parseAddress, relayOfAddress } from './addresses.ts'
+import { lookUpIps, lookupWith } from './connections/dns-names.ts'
 import { NetError } from './errors.ts'
 import { type Interfaces, IpNetworks, machineInterfaces } from './ip.ts'
 import { networkLimits, networkTimes } from './limits.ts'
@@ -23,8 +23,8 @@ export class Neighborhood {
   readonly #clock: Clock
   readonly #interfaces: Interfaces
   readonly #ipsOf: (name: string) => Promise<string[]>
-  /** For each DNS name, whether only strangers have named it. */
-  readonly #hearsay = new Lru<string, boolean>(networkLimits.peersKnownMax)
+  /** The DNS names that the user or a neighbor has given. Only these may stand for private addresses. */
+  readonly #trusted = new Lru<string, true>(networkLimits.peersKnownMax)
   /** The IP addresses of the DNS names that were dialed. */
   readonly #resolved = new Lru<string, Multiaddr[]>(networkLimits.failedAddressesMax)
   #networks: { own: IpNetworks; untilMs: number } | undefined
@@ -61,7 +61,7 @@ export class Neighborhood {
 
     const isNeighbor = sources.some((source) => this.#hostsOf(source).some(isLocalAddress))
     if (name !== undefined) {
-      this.#hearsay.set(name, !isNeighbor && this.#hearsay.get(name) !== false)
+      if (isNeighbor) this.trust(address)
       return true
     }
 
@@ -72,31 +72,36 @@ export class Neighborhood {
   /** Returns `believes` for the hub at a URL. */
   async believesHub(url: string): Promise<(address: string) => boolean> {
     const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
-    const sources = isIP(host) ? [addressOfIp(host)] : await this.#resolve(host)
+    const ips = isIP(host) ? [host] : await this.#ipsOf(host).catch(useFallback)
+    const sources = ips?.map(addressOfIp) ?? []
     return (address) => !isAddress(address) || this.believes(parseAddress(address), sources)
   }
 
-  /** Call this before each dial. Throws DIAL_FAILED if a stranger's DNS name stands for a private address. */
-  async check(address: Multiaddr): Promise<void> {
+  /** Call this for an address that the user has given. */
+  trust(address: Multiaddr): void {
     const name = nameOf(address)
-    if (name === undefined) return
+    if (name !== undefined) this.#trusted.set(name, true)
+  }
 
-    // A name that nobody has mentioned comes from the user.
-    const isHearsay = this.#hearsay.get(name) ?? false
-    this.#hearsay.set(name, isHearsay)
+  /** Those of the addresses behind a `/dnsaddr` name that may be dialed. */
+  believedBehind(named: Multiaddr, found: Multiaddr[]): Multiaddr[] {
+    if (!this.#trusted.get(nameOf(named) ?? '')) return found.filter((address) => this.believes(address, []))
 
-    const hosts = await this.#resolve(name)
-    if (isHearsay && !hosts.every((host) => this.believes(host, [])))
+    for (const address of found) this.trust(address)
+    return found
+  }
+
+  /** For the sockets of dials, so that the addresses that are checked are the ones that are used. */
+  readonly lookup: LookupFunction = lookupWith(async (host) => {
+    const name = host.toLowerCase()
+    const ips = await this.#ipsOf(name)
+    const believed = this.#trusted.get(name) ? ips : ips.filter((ip) => this.believes(addressOfIp(ip), []))
+    if (believed.length === 0)
       throw new NetError('DIAL_FAILED', `${name}, which a stranger has named, is a private or local address`)
-  }
 
-  async #resolve(name: string): Promise<Multiaddr[]> {
-    const ips = await this.#ipsOf(name).catch(useFallback)
-    const hosts = ips?.map(addressOfIp) ?? []
-
-    this.#resolved.set(name, hosts)
-    return hosts
-  }
+    this.#resolved.set(name, believed.map(addressOfIp))
+    return believed
+  })
 
   /** Where the peer at an address is. A relay's address does not tell. */
   #hostsOf(address: Multiaddr): Multiaddr[] {
@@ -109,14 +114,9 @@ export class Neighborhood {
 
 function nameOf(address: Multiaddr): string | undefined {
   const [host] = address.getComponents()
-  return host && /^dns[46]?$/.test(host.name) ? host.value : undefined
+  return host?.name.startsWith('dns') ? host.value?.toLowerCase() : undefined
 }
 
 function addressOfIp(ip: string): Multiaddr {
   return multiaddr(`/ip${isIP(ip)}/${ip.replace(/%.*/, '')}`)
-}
-
-async function lookUpIps(name: string): Promise<string[]> {
-  const found = await lookup(name, { all: true })
-  return found.map(({ address }) => address)
 }

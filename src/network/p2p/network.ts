@@ -30,6 +30,7 @@ import { NetError } from './errors.ts'
 import { dialFailure } from './failures.ts'
 import { optimistic } from './libp2p/optimistic-negotiation.ts'
 import { networkLimits, networkTimes } from './limits.ts'
+import type { Neighborhood } from './neighborhood.ts'
 import type { OwnCopy } from './own-copy.ts'
 import { libp2pPeerId, plainPeerId, remotePeerOf } from './peer-id.ts'
 import { announcedAddresses } from './reach/announced-addresses.ts'
@@ -51,6 +52,7 @@ export class Libp2pNetwork implements Network {
   readonly self: PeerId
   readonly #node: Libp2p
   readonly #transports: TransportManager | undefined
+  readonly #neighborhood: Neighborhood | undefined
   readonly #ownCopy: Pick<OwnCopy, 'ask'> | undefined
   readonly #listening: (() => Multiaddr[]) | undefined
   readonly #clock: Clock
@@ -68,6 +70,7 @@ export class Libp2pNetwork implements Network {
   constructor(deps: {
     node: Libp2p
     ownCopy?: Pick<OwnCopy, 'ask'>
+    neighborhood?: Neighborhood
     listening?: () => Multiaddr[]
     components?: { transportManager: TransportManager }
     clock: Clock
@@ -76,6 +79,7 @@ export class Libp2pNetwork implements Network {
     this.#listening = deps.listening
     this.#node = deps.node
     this.#transports = deps.components?.transportManager
+    this.#neighborhood = deps.neighborhood
     this.#ownCopy = deps.ownCopy
     this.#clock = deps.clock
     this.#log = deps.log
@@ -130,6 +134,7 @@ export class Libp2pNetwork implements Network {
   async connect(target: string | PeerInfo, options: Abortable = {}): Promise<PeerId> {
     if (typeof target !== 'string') return await this.#waitForIdentify(await this.#dial(target, options), options)
     const address = parseAddress(target)
+    this.#neighborhood?.trust(address)
     const peer = peerOfAddress(address)
     if (peer === this.self) {
       const isCopy = (await this.#ownCopy?.ask(address, options.signal)) === 'copy'

@@ -1,11 +1,12 @@
 // HTTPS requests to addresses that strangers have named. They never reach this machine or a private network: the check
 // applies to the IP address that is actually dialed, after each DNS lookup and each redirect.
-import { lookup } from 'node:dns/promises'
+
 import type { IncomingMessage } from 'node:http'
 import type { Agent } from 'node:https'
 import { isIP, type LookupFunction } from 'node:net'
 import type { HttpsGet } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
+import { lookUpIps, lookupWith } from './connections/dns-names.ts'
 import { NetError } from './errors.ts'
 import { IpNetworks, isLocalIp, machineInterfaces } from './ip.ts'
 
@@ -66,17 +67,12 @@ export function publicHttps(isAllowed: (ip: string) => boolean = isPublicIp): Ht
 }
 
 function lookupWithin(isAllowed: (ip: string) => boolean): LookupFunction {
-  return (host, options, done) => {
-    lookup(host, { ...options, all: true }).then(
-      (found) => {
-        const allowed = found.filter(({ address }) => isAllowed(address))
-        if (!allowed[0]) done(notPublic(host), [])
-        else if (options.all) done(null, allowed)
-        else done(null, allowed[0].address, allowed[0].family)
-      },
-      (error: Error) => done(error, []),
-    )
-  }
+  return lookupWith(async (host) => {
+    const ips = await lookUpIps(host)
+    const allowed = ips.filter((ip) => isAllowed(ip))
+    if (allowed.length === 0) throw notPublic(host)
+    return allowed
+  })
 }
 
 function notPublic(host: string): NetError {

@@ -241,3 +241,14 @@ test('one dial reaches a live address behind more silent ones than it could try 
   await host.network.handle('/test/echo', { streamsMax: 1 }, echo)
   await assertEchoes(await client.network.open({ peer: host.network.self, addresses }, ['/test/echo']), 100)
 })
+
+for (const listen of [tcp, ws])
+  test(`an open peer dials a DNS name of a local host only if the user has given it: ${listen}`, async () => {
+    await using server = await testHost({ network: { kind: 'open' }, listen: [listen] })
+    await using client = await testHost({ network: { kind: 'open' }, listen: [] })
+    const peer = server.network.self
+    const address = addressOf(server).replace('/ip4/127.0.0.1', '/dns4/localhost')
+
+    await assert.rejects(client.network.connect({ peer, addresses: [address] }), /private or local/)
+    assert.equal(await client.network.connect(address), peer)
+  })

@@ -1,11 +1,15 @@
-// A DNS name may stand for several members, as that of a headless service or a network alias does. A socket would always
-// take its first address, which can be this peer's own.
+// Resolves the DNS names of dials.
 import dns from 'node:dns/promises'
+import { isIP, type LookupFunction } from 'node:net'
+import { NetError } from '../errors.ts'
 
 /** Enough to reach some running member, which names the others. */
 const addressesMax = 8
 
-/** The addresses to dial for a bootstrap address: several if it names no peer, and its host has several. */
+/**
+ * The addresses to dial for a bootstrap address: several if it names no peer, and its host has several, as a headless
+ * service or a network alias does. A socket would always take the first, which can be this peer's own.
+ */
 export async function addressesBehind(address: string): Promise<string[]> {
   const [, version, host, port] = /^\/dns([46]?)\/([^/]+)\/tcp\/(\d+)$/.exec(address) ?? []
   if (!host) return [address]
@@ -15,4 +19,24 @@ export async function addressesBehind(address: string): Promise<string[]> {
   if (found.length < 2) return [address]
 
   return found.slice(0, addressesMax).map((one) => `/ip${one.family}/${one.address}/tcp/${port}`)
+}
+
+export async function lookUpIps(name: string): Promise<string[]> {
+  const found = await dns.lookup(name, { all: true })
+  return found.map(({ address }) => address)
+}
+
+/** Makes the `lookup` option of a socket. */
+export function lookupWith(ipsOf: (name: string) => Promise<string[]>): LookupFunction {
+  return (name, { family, all }, done) => {
+    const answer = (ips: string[]): void => {
+      const found = ips.map((address) => ({ address, family: isIP(address) }))
+      const fitting = found.filter((one) => !family || one.family === family)
+
+      if (!fitting[0]) done(new NetError('DIAL_FAILED', `${name} has no IPv${family} address`), [])
+      else if (all) done(null, fitting)
+      else done(null, fitting[0].address, fitting[0].family)
+    }
+    ipsOf(name).then(answer, (error: Error) => done(error, []))
+  }
 }

@@ -42,6 +42,7 @@ import { skipRepeatedMerges } from './repeated-merges.ts'
 import { yamuxWithWindows } from './stream-windows.ts'
 import { TcpTransport } from './tcp.ts'
 import {
+  checkedDnsaddr,
   createTransports,
   type Libp2pComponents,
   pushAddresses,
@@ -120,7 +121,10 @@ export async function createNode(
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
     streamMuxers: [withBackpressure(withOptimisticStreams(yamuxWithWindows()), deps)],
-    connectionManager: connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
+    connectionManager: {
+      ...connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
+      ...(!keyring && { resolvers: { dnsaddr: checkedDnsaddr(neighborhood) } }),
+    },
     // connections/keepalive.ts detects dead connections at less cost.
     connectionMonitor: { enabled: false },
     peerStore: keyring ? lastingPeers : { ...lastingPeers, addressFilter: believedAddresses(neighborhood, transports) },

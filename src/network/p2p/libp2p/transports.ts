@@ -1,10 +1,10 @@
 // The transports of the node, and the addresses that are announced. libp2p hands its components only to
 // modules that it creates itself; the relay transport is one, and passes them on to the rest of potluck.
 
-import type { Libp2p, Transport, Upgrader } from '@libp2p/interface'
+import type { Libp2p, MultiaddrResolver, Transport, Upgrader } from '@libp2p/interface'
 import type { AddressManager, ConnectionManager, Registrar, TransportManager } from '@libp2p/interface-internal'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { abortable } from '../../../base/abort.ts'
+import { dnsaddrResolver } from 'libp2p'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { PeerId } from '../../../core/peer.ts'
@@ -79,11 +79,20 @@ export function withDialOrder<T extends Transport>(order: DialOrder, transport: 
 /** Makes a transport of the open network check DNS names before it dials them. */
 export function withCheckedNames<T extends Transport>(neighborhood: Neighborhood, transport: T): T {
   const dial = transport.dial.bind(transport)
-  transport.dial = async (address, options) => {
-    await abortable(neighborhood.check(address), options.signal)
-    return await dial(address, options)
+  transport.dial = (address, options) => {
+    const checking = { ...options, lookup: neighborhood.lookup }
+    return dial(address, checking)
   }
   return transport
+}
+
+/** The same for `/dnsaddr` names, which libp2p resolves before it chooses a transport. */
+export function checkedDnsaddr(neighborhood: Neighborhood): MultiaddrResolver {
+  return {
+    canResolve: (named) => dnsaddrResolver.canResolve(named),
+    resolve: async (named, options) =>
+      neighborhood.believedBehind(named, await dnsaddrResolver.resolve(named, options)),
+  }
 }
 
 // Updating this peer's own entry in the peer store makes identify push the addresses to connected peers.

@@ -1,5 +1,6 @@
 // Wraps a WebSocket as a connection, so that the door and libp2p treat it like a TCP socket. TLS proves nothing to
 // potluck: the Noise handshake runs inside it.
+import type { LookupFunction } from 'node:net'
 import type { AbortOptions, MessageStreamDirection } from '@libp2p/interface'
 import { logger } from '@libp2p/logger'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
@@ -77,13 +78,17 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
 /**
  * Certificates are checked against the authorities of Node.js. Throws DIAL_FAILED, and the errors of sockets and TLS.
  */
-export async function dialWebSocket(address: Multiaddr, signal: AbortSignal): Promise<WebSocketConnection> {
+export async function dialWebSocket(
+  address: Multiaddr,
+  signal: AbortSignal,
+  lookup?: LookupFunction,
+): Promise<WebSocketConnection> {
   const { WebSocket } = await import('ws')
   signal.throwIfAborted()
   const { host, port, family, isSecure, serverName } = webSocketEndpoint(address)!
   const url = `${isSecure ? 'wss' : 'ws'}://${host.includes(':') ? `[${host}]` : host}:${port}`
   const named = serverName ? { servername: serverName, headers: { host: serverName } } : {}
-  const socket = new WebSocket(url, { ...socketOptions, family, ...named })
+  const socket = new WebSocket(url, { ...socketOptions, family, ...named, ...(lookup && { lookup }) })
   const opened = Promise.withResolvers<WebSocketConnection>()
   socket.once('open', () => opened.resolve(new WebSocketConnection(socket, address, 'outbound')))
   socket.once('unexpected-response', (_, { statusCode }) =>

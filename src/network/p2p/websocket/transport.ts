@@ -1,4 +1,5 @@
 // A WebSocket transport for libp2p, built directly on the package `ws`. docs/internals/dependencies.md says why.
+import type { LookupFunction } from 'node:net'
 import {
   type Connection,
   type CreateListenerOptions,
@@ -48,9 +49,9 @@ export class WebSocketTransport implements Transport {
     return listener
   }
 
-  async dial(address: Multiaddr, options: DialTransportOptions): Promise<Connection> {
-    const { upgrader, signal } = options
-    const connection = await dialWebSocket(address, signal)
+  async dial(address: Multiaddr, options: DialTransportOptions & { lookup?: LookupFunction }): Promise<Connection> {
+    const { upgrader, signal, lookup } = options
+    const connection = await dialWebSocket(address, signal, lookup)
     try {
       // No optimistic negotiation here: Kubo sends its greeting first, and that may have been read already.
       return await upgrader.upgradeOutbound(connection, options)

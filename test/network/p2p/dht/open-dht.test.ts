@@ -1,10 +1,13 @@
 // Strangers stay out of the DHT of the local network, and the private addresses that they name are not dialed.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { promisify } from 'node:util'
 import { multiaddr } from '@multiformats/multiaddr'
 import { sha256 } from '../../../../src/core/block.ts'
 import { fitToOpenNetwork, lanDhtProtocol } from '../../../../src/network/p2p/dht/open-dht.ts'
 import { newIdentity, peerIdOf } from '../../../../src/network/p2p/identity.ts'
+import { checkedDnsaddr } from '../../../../src/network/p2p/libp2p/transports.ts'
 import { Neighborhood } from '../../../../src/network/p2p/neighborhood.ts'
 import { libp2pPeerId } from '../../../../src/network/p2p/peer-id.ts'
 import { VirtualClock } from '../../../twins/clock.ts'
@@ -80,15 +83,26 @@ test('the same holds for hubs', async () => {
 test('a DNS name counts as what it stands for, and a local relay makes nobody a neighbor', async () => {
   const typed = multiaddr('/dns4/typed.vpn/tcp/1')
   const heard = multiaddr('/dns4/heard.vpn/tcp/1')
-  await neighborhood.check(typed)
+  neighborhood.trust(typed)
   for (const address of [typed, heard]) neighborhood.believes(address, [at('11.1.0.2')])
 
-  await assert.rejects(neighborhood.check(heard), /private or local/)
-  await neighborhood.check(typed)
+  const lookUp = promisify(neighborhood.lookup)
+  for (const name of ['heard.vpn', 'stored.vpn']) await assert.rejects(lookUp(name, {}), /private or local/)
+  assert.equal(await lookUp('typed.vpn', {}), '100.64.0.9')
   assert.ok(neighborhood.isLan(typed) && neighborhood.believes(at('10.9.0.2'), [typed]))
 
   const relayed = at('192.168.1.9').encapsulate(`/p2p/${newId()}/p2p-circuit`)
   assert.ok(!neighborhood.isLan(relayed) && !neighborhood.believes(at('10.9.0.2'), [relayed]))
+})
+
+test('a dnsaddr name leads to private addresses only if the user has given it', async () => {
+  const dns = { query: async () => ({ Answer: named.map((ip) => ({ data: `dnsaddr=${at(ip)}` })) }) }
+  const address = multiaddr('/dnsaddr/peers.test')
+  const resolve = async () => ipsOf({ multiaddrs: await checkedDnsaddr(neighborhood).resolve(address, { dns }) })
+  assert.deepEqual(await resolve(), ['11.2.0.2', '192.168.1.8'])
+
+  neighborhood.trust(address)
+  assert.deepEqual(await resolve(), named)
 })
 
 test('a new peer serves the public DHT after a minute, unless it is the first server', async () => {
