@@ -183,7 +183,7 @@ export class Lab implements AsyncDisposable {
         ]),
       slow: async (rateMbit) => {
         const limit = ['rate', `${rateMbit}mbit`, 'burst', '64kb', 'latency', '100ms']
-        await run('ip', ['netns', 'exec', namespace, 'tc', 'qdisc', 'add', 'dev', 'wan', 'root', 'tbf', ...limit])
+        await run('ip', ['netns', 'exec', namespace, 'tc', 'qdisc', 'replace', 'dev', 'wan', 'root', 'tbf', ...limit])
       },
       run: (args) => {
         const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, ...args], {

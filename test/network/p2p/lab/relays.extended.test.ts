@@ -25,8 +25,8 @@ async function survives(t: TestContext, die: (relay: Actor) => Promise<void>): P
   const second = await cast.start(await lab.home('open'), { bootstrap: [first.address] })
   const relays = [first, second]
   const [from, to] = (await hiddenPeers(lab, cast, ['symmetric', 'port'], relays)) as [Actor, Actor]
-  // Slow enough that a relay can die in the middle.
-  await from.place.slow(32)
+  // Slow enough that a relay can die in the middle, however long a busy machine takes to stop it.
+  await from.place.slow(4)
   await eventually('it can be reached through both relays', async () => {
     const addresses = await from.ask('addresses')
     return relays.every(({ peerId }) => addresses.some((address) => address.includes(`${peerId}/p2p-circuit`)))
@@ -39,8 +39,9 @@ async function survives(t: TestContext, die: (relay: Actor) => Promise<void>): P
   const relay = relays.find(({ peerId }) => ways.some(({ addresses }) => addresses.join().includes(peerId)))!
   await die(relay)
   const diedMs = performance.now()
-  assert.ok((await to.ask('progress')) < sizeBytes, 'the relay died too late')
   const got = await to.ask('progress')
+  assert.ok(got < sizeBytes - 2 * 1024 * 1024, 'the relay died too late')
+  await from.place.slow(32)
   await eventually('more comes', async () => (await to.ask('progress')) > got + 2 * 1024 * 1024)
   t.diagnostic(`more came ${Math.round(performance.now() - diedMs)} ms later`)
   assert.equal((await coming).sizeBytes, sizeBytes)
