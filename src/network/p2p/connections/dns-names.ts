@@ -1,4 +1,5 @@
-// Resolves the DNS names of dials.
+// Resolves the DNS names of dials, where a socket's own lookup will not do: a name may stand for several peers, or for
+// an address that must not be dialed. The callers decide which addresses are allowed.
 import dns from 'node:dns/promises'
 import { isIP, type LookupFunction } from 'node:net'
 import { NetError } from '../errors.ts'

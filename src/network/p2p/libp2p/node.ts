@@ -121,10 +121,7 @@ export async function createNode(
       keyring ? (components) => keyring.attach(components, ownCopy) : leanNoise({ onlooker: ownCopy }),
     ],
     streamMuxers: [withBackpressure(withOptimisticStreams(yamuxWithWindows()), deps)],
-    connectionManager: {
-      ...connectionManager(order, options.connectionsMax ?? networkLimits.connectionsMax),
-      ...(!keyring && { resolvers: { dnsaddr: checkedDnsaddr(neighborhood) } }),
-    },
+    connectionManager: connectionManager({ order, neighborhood }, options),
     // connections/keepalive.ts detects dead connections at less cost.
     connectionMonitor: { enabled: false },
     peerStore: keyring ? lastingPeers : { ...lastingPeers, addressFilter: believedAddresses(neighborhood, transports) },
@@ -219,11 +216,15 @@ function servicesOf(
   }
 }
 
-function connectionManager(order: DialOrder, most: number): NonNullable<Libp2pInit['connectionManager']> {
+function connectionManager(
+  { order, neighborhood }: { order: DialOrder; neighborhood: Neighborhood },
+  { keyring, connectionsMax = networkLimits.connectionsMax }: NodeOptions,
+): NonNullable<Libp2pInit['connectionManager']> {
   return {
+    ...(!keyring && { resolvers: { dnsaddr: checkedDnsaddr(neighborhood) } }),
     // libp2p refuses new connections at its limit, so set that higher than ours. At our limit, connections/limit.ts
     // closes the least useful connection instead.
-    maxConnections: most + networkLimits.handshakesMax,
+    maxConnections: connectionsMax + networkLimits.handshakesMax,
     inboundConnectionThreshold: networkLimits.connectionsInPerSecond,
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
     inboundUpgradeTimeout: networkTimes.slowHandshakeMs,
