@@ -91,6 +91,16 @@ export class Neighborhood {
     return found
   }
 
+  /** Throws DIAL_FAILED if a stranger's DNS name is an IP address in disguise, for which sockets skip `lookup`. */
+  requireRealName(address: Multiaddr): void {
+    const name = nameOf(address)
+    if (name === undefined || this.#trusted.get(name)) return
+
+    const hostInUrl = URL.parse(`ws://${name}`)?.hostname ?? name
+    if (name.includes(':') || isIP(hostInUrl))
+      throw new NetError('DIAL_FAILED', `${name}, which a stranger has named, is not a DNS name`)
+  }
+
   /** For the sockets of dials, so that the addresses that are checked are the ones that are used. */
   readonly lookup: LookupFunction = lookupWith(async (host) => {
     const name = host.toLowerCase()

@@ -250,5 +250,9 @@ for (const listen of [tcp, ws])
     const address = addressOf(server).replace('/ip4/127.0.0.1', '/dns4/localhost')
 
     await assert.rejects(client.network.connect({ peer, addresses: [address] }), /private or local/)
+    for (const literal of ['127.0.0.1', '0x7f.1']) {
+      const addresses = [address.replace('localhost', literal)]
+      await assert.rejects(client.network.connect({ peer, addresses }), /not a DNS name/)
+    }
     assert.equal(await client.network.connect(address), peer)
   })

@@ -79,9 +79,10 @@ export function withDialOrder<T extends Transport>(order: DialOrder, transport: 
 /** Makes a transport of the open network check DNS names before it dials them. */
 export function withCheckedNames<T extends Transport>(neighborhood: Neighborhood, transport: T): T {
   const dial = transport.dial.bind(transport)
-  transport.dial = (address, options) => {
+  transport.dial = async (address, options) => {
+    neighborhood.requireRealName(address)
     const checking = { ...options, lookup: neighborhood.lookup }
-    return dial(address, checking)
+    return await dial(address, checking)
   }
   return transport
 }
