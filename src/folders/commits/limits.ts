@@ -27,8 +27,8 @@ export const commitLimits = {
   recentMax: 4,
   /** The size of a key's hash in that list. A collision only causes a retry. */
   keyBytes: 4,
-  /** In a smaller cluster every member takes part in every commit anyway, so forwarding would only add round trips. */
-  forwardingMembersMin: 4,
+  /** Two members have no majority without each other, so a write to a silent one could not be withdrawn. */
+  forwardingMembersMin: 3,
   /** Writes that a member forwards at a time. More of them share a commit of its own, which costs less. */
   forwardedMax: 32,
   /** Members to which a write is offered: the preferred one, and one that has just replaced it. */

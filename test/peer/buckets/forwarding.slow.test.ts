@@ -180,6 +180,23 @@ test('a member that fails before it has reported its version stops no bucket', a
   assert.equal(await call(textOf(machines[0].peer.cat('new/key'))), 'text')
 })
 
+test('three members forward too, and two of them go on when the preferred one freezes', async (t) => {
+  using machines = await open(3)
+  const { buckets, call } = machines
+  const committers = watchCommitters(t, machines)
+
+  for (const bucket of buckets) await call(bucket.put('key', 'before'))
+  assert.deepEqual(committers(), [0])
+
+  interceptCommit(t, () => new Promise(() => machines.freeze(0)))
+  await call(buckets[1].put('key', 'during'))
+  assert.equal(await call(buckets[2].text('key')), 'during')
+
+  await call(buckets[2].put('key', 'after'))
+  await machines.thaw()
+  assert.equal(await call(buckets[0].text('key')), 'after')
+})
+
 test('a member through which all writes come takes over', async (t) => {
   using machines = await open()
   for (let count = 0; count <= commitLimits.handOverWrites; count++)

@@ -8,6 +8,7 @@ import { QuorumCoordinator } from '../../../src/content/records/coordinator.ts'
 import { RecordsClient } from '../../../src/content/records/peers.ts'
 import { withVote } from '../../../src/content/records/strict/salvage.ts'
 import { emptySet, issue, merge, versionOf } from '../../../src/content/records/version.ts'
+import { Committer } from '../../../src/folders/commits/committer.ts'
 import { Staging } from '../../../src/folders/commits/staging.ts'
 import { HeadPublisher } from '../../../src/folders/heads/publisher.ts'
 import { poolFolder } from '../../../src/lab/sim/pool/workload.ts'
@@ -79,9 +80,29 @@ for (const isPrivate of [false, true])
     assert.deepEqual(await recoverAlone(world, world[2]), ['first', 'later', 'staged'])
   })
 
+/** Each member commits its own writes, as it does with large objects, so that their proposals can race. */
+function commitSeparately(t) {
+  t.mock.getter(Committer.prototype, 'mayForward', () => false)
+}
+
+test('a race with a forwarded write has a definite loser while a voter is off', async () => {
+  using world = await started()
+  world[2].cutOff()
+  await world.cluster.time.run(60_000)
+  const ifAbsent = (present) => assert.ok(!present, 'it exists')
+
+  const racing = [0, 1].map((at) => bucketAt(world[at]).put('lock', `${at}`, ifAbsent))
+  const results = await world.call(Promise.allSettled(racing))
+
+  const winner = Number(await world.call(bucketAt(world[1]).text('lock')))
+  assert.equal(results[winner].status, 'fulfilled')
+  assert.match(results[1 - winner].reason.message, /it exists/)
+})
+
 for (const answers of [true, false])
   test(`a condition fails only once no voter has the write (the voter ${answers ? 'answers' : 'is silent'})`, async (t) => {
     using world = await started()
+    commitSeparately(t)
     const [loser, winner, voter] = world
     const { ask } = RecordsClient.prototype
     const [hasVoted, hasWon] = [Promise.withResolvers(), Promise.withResolvers()]
@@ -114,6 +135,7 @@ for (const answers of [true, false])
 
 test('a race has a definite loser while a voter is off', async (t) => {
   using world = await started()
+  commitSeparately(t)
   world[2].cutOff()
   await world.cluster.time.run(60_000)
   const { ask } = RecordsClient.prototype
@@ -134,6 +156,7 @@ test('a race has a definite loser while a voter is off', async (t) => {
 
 test('a condition does not fail while a voter that counts as dead may have been passed the write', async (t) => {
   using world = await started()
+  commitSeparately(t)
   world[2].cutOff()
   await world.cluster.time.run(60_000)
   const { ask } = RecordsClient.prototype
@@ -154,8 +177,9 @@ test('a condition does not fail while a voter that counts as dead may have been 
   await assert.rejects(world.call(losing), { code: 'QUORUM_UNAVAILABLE' })
 })
 
-test('of two writers that race while a voter is off, one always wins and the other is refused', async () => {
+test('of two writers that race while a voter is off, one always wins and the other is refused', async (t) => {
   using world = await started()
+  commitSeparately(t)
   world[2].cutOff()
   await world.cluster.time.run(60_000)
   const ifAbsent = (present) => assert.ok(!present, 'it exists')
