@@ -13,6 +13,8 @@ import {
   cutLabel,
   encodePin,
   hasRequest,
+  isWanted,
+  offloadersOf,
   type Pin,
   type PinRequest,
   pinKey,
@@ -102,5 +104,6 @@ async function groupsFor(
   }
   if (streamed) return streamed
   if (!known?.set && (series || !(await pinSets.isGrouped(options, { signal })))) return undefined
-  return await pinSets.build(cid, { sizeBytes, copies, offload, holders: known?.holders ?? [], signal })
+  const offloaders = known && isWanted(known) ? offloadersOf(known) : undefined
+  return await pinSets.build(cid, { sizeBytes, copies, offload, offloaders, holders: known?.holders ?? [], signal })
 }

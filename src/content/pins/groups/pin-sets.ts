@@ -327,6 +327,7 @@ export class PinSets extends WakeableWorker {
       holders,
       copies: copiesOf(pin),
       offload: offloadersOf(pin).has(self),
+      offloaders: offloadersOf(pin),
       signal,
     }
     const set = { ...(await this.build(CID.parse(pin.cid), how)).set, stamp: (pin.set?.stamp ?? -1) + 1 }

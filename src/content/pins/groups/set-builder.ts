@@ -35,6 +35,8 @@ export type SetBuilderDeps = Omit<Context & { groups: Groups; local: LocalGroups
 export interface SetOptions extends Abortable {
   copies: number
   offload: boolean
+  /** Members that have offloaded the content earlier. They get none of the groups. */
+  offloaders?: ReadonlySet<PeerId> | undefined
   /** Default: the set's ID. */
   series?: string
   /** The size of all the content, as far as it is known by now. */
@@ -124,7 +126,7 @@ export class SetBuilder {
     const pin: GroupPin = {
       cid: root.toString(),
       sizeBytes: bytesOf(entries),
-      pinRequests: [this.#pinRequest()],
+      pinRequests: this.#pinRequests(),
       ended: [],
       holders: [],
       group,
@@ -158,7 +160,7 @@ export class SetBuilder {
   async abandon(): Promise<void> {
     const { groups, local, time } = this.#deps
     const keys = keysOfSet(this.set)
-    const isStaged = ({ id }: PinRequest): boolean => id === stagedRequestId
+    const isStaged = ({ id }: PinRequest): boolean => id.startsWith(stagedRequestId)
     await groups
       .updateAll(keys, (pin) => withoutRequests(pin, isStaged, time.nowMs()))
       .catch(logged(this.#deps.log, 'withdraw the groups of an unfinished pin'))
@@ -170,22 +172,22 @@ export class SetBuilder {
 
   async #placement(): Promise<Placement> {
     const { groups } = this.#deps
-    const { series = this.#id, holders = [], copies, offload } = this.#options
+    const { series = this.#id, holders = [], copies } = this.#options
     const setBytes = Math.max(this.#options.setBytes(), this.sizeBytes)
-    const except = offload ? [this.#deps.self] : []
+    const except = this.#pinRequests().flatMap(({ by, offload }) => (offload ? [by] : []))
     this.#places ??= await groups.places({ setBytes, copies, holding: new Set(holders), except }, this.#options)
     return { stamp: 0, series, setBytes, ...this.#places, preferred: [], excluded: [], copies: 0 }
   }
 
-  #pinRequest(): PinRequest {
-    const { copies, offload } = this.#options
-    return {
-      id: stagedRequestId,
-      by: this.#deps.self,
-      copies,
-      offload,
-      expiresMs: Math.round(this.#deps.time.nowMs() + groupTimes.stagedMs),
-    }
+  /** This machine's temporary request, and one that excludes each other offloader until the pin's requests arrive. */
+  #pinRequests(): PinRequest[] {
+    const { self, time } = this.#deps
+    const { copies, offload, offloaders = [] } = this.#options
+    const expiresMs = Math.round(time.nowMs() + groupTimes.stagedMs)
+    const own = { id: stagedRequestId, by: self, copies, offload, expiresMs }
+
+    const others = [...offloaders].filter((peer) => peer !== self)
+    return [own, ...others.map((by, at) => ({ ...own, id: `${stagedRequestId}-${at}`, by, offload: true }))]
   }
 
   async #renew(): Promise<void> {
@@ -194,7 +196,7 @@ export class SetBuilder {
     const atMs = time.nowMs()
     await groups.updateAll(
       keysOfSet(this.set),
-      (pin) => mergePins(pin, { ...pin, pinRequests: [this.#pinRequest()] }),
+      (pin) => mergePins(pin, { ...pin, pinRequests: this.#pinRequests() }),
       this.#options,
     )
     this.requireUnexpired()
