@@ -41,17 +41,17 @@ test('held files are listed, and accepted after a confirmation', { skip: noBrows
   const [path, backup] = [join(viewer.directory, 'notes'), join(viewer.directory, 'backup')]
   for (const directory of [path, backup]) {
     await mkdir(directory)
-    for (const name of ['kept', 'beach.jpg']) await writeFile(join(directory, name), name)
+    for (const name of ['kept', 'beach.txt']) await writeFile(join(directory, name), name)
   }
   await folders.share(path)
   await folders.scan('notes')
-  await folders.delete('notes', 'beach.jpg')
+  await folders.delete('notes', 'beach.txt')
   await folders.close('notes')
   await folders.open('notes', backup)
   const { page, errors } = await viewer.look(phone)
   const { press, sees, check } = driverOf(page, 'held')
   await page.evaluate(() => location.assign('#/folders/notes'))
-  await sees('beach.jpg: it was deleted')
+  await sees('beach.txt: it was deleted')
   await check('listed')
   await page.getByRole('button', { name: "Accept this disk's files" }).click()
   await check('dialog')
