@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { runPeers } from '../../../src/lab/sim/peer/run.ts'
 import { testPreset } from './seeds.ts'
 
-testPreset('peer', { seeds: [1], peers: 4, steps: 30 }, [
+testPreset('peer', { seeds: [1, 4], peers: 4, steps: 30 }, [
   'claimed copies exist',
   'what status calls safe is safe',
   'status calls safe what is safe',

@@ -106,6 +106,15 @@ export class PeerProgram implements Leaving {
     return program
   }
 
+  /** Makes this member commit its own writes to buckets, as it does with large objects. The simulated ones are small. */
+  stopForwarding(): void {
+    const { objects } = this.online
+    if (!objects) return
+
+    const committerOf = objects.committerOf.bind(objects)
+    objects.committerOf = (folder) => Object.defineProperty(committerOf(folder), 'mayForward', { value: false })
+  }
+
   get epoch(): string {
     return this.components.members.view().epoch
   }

@@ -65,10 +65,16 @@ export async function runSeed(preset: PresetName, options: PeerOptions): Promise
 export async function runPeers(preset: PresetName, { bug, peers, ...options }: PeerOptions): Promise<PeerResult> {
   const random = seededRandom(options.seed ^ 0x9001)
   const shape: ReturnType<Preset['shapeOf']> = presets[preset].shapeOf(random)
+  // Forwarded writes are committed by one member, so they hardly ever race for the register.
+  const commitsRace = preset === 'peer' && options.seed % 4 === 0
   let model!: PeerModel
   const result = await runModel(
     {
-      start: (ports) => model.start(ports, bug),
+      async start(ports) {
+        const program = await model.start(ports, bug)
+        if (commitsRace) program.stopForwarding()
+        return program
+      },
       cluster: { zones: shape.zones, loss: shape.loss ?? 0, capacityOf: () => capacityOf(shape, random) },
       history: (nowMs) => new PeerHistory(nowMs),
       model: (deps) => {
