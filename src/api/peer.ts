@@ -185,7 +185,7 @@ const stopCheck = object({
   reasons: list(
     object({
       kind: word(
-        ['quorum', 'majority', 'transition', 'handoff', 'content', 'leaving', 'unchecked'],
+        ['quorum', 'majority', 'transition', 'handoff', 'content', 'uploads', 'leaving', 'unchecked'],
         'docs/reference/cluster.md describes each',
       ),
       message: text(),

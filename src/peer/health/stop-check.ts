@@ -1,5 +1,5 @@
 // `stop --check`: whether this member can stop without making anything unavailable. What cannot be verified now is a
-// reason not to stop. It waits briefly for the copies of recent writes.
+// reason not to stop. It waits briefly for the copies of recent writes, and for the S3 uploads in progress.
 
 import * as commands from '../../advice/commands.ts'
 import type { StopCheck } from '../../api/peer.ts'
@@ -9,6 +9,7 @@ import { sentenceOf } from '../../base/errors.ts'
 import type { RecordsObstacle } from '../../content/records/absence.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { counted } from '../../core/units.ts'
+import type { Uploads } from '../buckets/uploads.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Components } from '../node/assemble.ts'
 import type { MachineNames } from '../node/machines.ts'
@@ -16,7 +17,7 @@ import { newPatience, noPatience, type Patience } from './risk/patience.ts'
 
 type Reason = StopCheck['reasons'][number]
 type Circle = Pick<Components, 'records' | 'pins'>
-type Cluster = { components: Components; names: MachineNames; clock: Clock }
+type Cluster = { components: Components; names: MachineNames; uploads: Uploads; clock: Clock }
 type Waiting = { patience: Patience; signal: AbortSignal }
 type Risk = (options: Waiting) => Promise<RiskReport>
 
@@ -37,11 +38,12 @@ export async function checkStop(cluster: Cluster, risk: Risk, signal: AbortSigna
     .some(({ peer, state, liveness }) => peer !== members.self && state !== 'left' && liveness !== 'dead')
   const patience = hasCompany ? newPatience(cluster.clock, signal) : noPatience
 
+  const ofUploads = await uploadReasons(cluster.uploads, patience)
   const ofContent = await contentReasons(circles, risk, { patience, signal }).catch(unchecked)
   // The content may take minutes, so the quorums come last.
   const ofRecords = await recordReasons(cluster, circles, signal).catch(unchecked)
 
-  const reasons = [...ofRecords, ...ofContent]
+  const reasons = [...ofRecords, ...ofContent, ...ofUploads]
   if (members.member(members.self)?.state === 'leaving') {
     const message = `it is leaving, which a restart would cancel; '${commands.leave()}' finishes that`
     reasons.unshift({ kind: 'leaving', message, peers: [] })
@@ -56,6 +58,18 @@ export function requireMayStop({ ok, reasons }: StopCheck): void {
 
   const why = reasons.map(({ message }) => message).join('; ')
   throw new NodeError('STILL_NEEDED', `do not stop this member now: ${why}`, { retryable: true })
+}
+
+/** An unfinished upload is stored on one member. Only the active ones count: an abandoned one stays for a day. */
+async function uploadReasons(uploads: Uploads, patience: Patience): Promise<Reason[]> {
+  const activeIds = (): string[] => uploads.multipart().flatMap((upload) => (uploads.isActive(upload) ? upload.id : []))
+  const awaited = new Set(activeIds())
+  const remaining = (): number => activeIds().filter((id) => awaited.has(id)).length
+
+  if (await patience(async () => remaining() === 0)) return []
+
+  const message = `clients could not continue ${counted(remaining(), 'active S3 upload')} until this member is back`
+  return [{ kind: 'uploads', message, peers: [] }]
 }
 
 const effects: Record<RecordsObstacle['kind'], string> = {
@@ -115,8 +129,11 @@ function reasonOf({ kind, severity, count, folder, obstacles, why, unreadable }:
 
   if (kind === 'unchecked')
     return { kind, message: `the check${place} is incomplete: ${why ?? 'too few members answered'}`, peers }
-  if (kind === 'soleReader' && severity === 'unknown')
-    return { kind: 'content', message: `no other reader${place || ' of a private folder'} is online`, peers }
+  if (kind === 'soleReader') {
+    const lack =
+      severity === 'unknown' ? 'is online' : `exists; '${commands.folderGrant(folder ?? 'NAME', 'MACHINE')}' adds one`
+    return { kind: 'content', message: `no other reader${place || ' of a private folder'} ${lack}`, peers }
+  }
   if (!atRisk[kind] || unreadable) return undefined
 
   const details = `${count > 0 ? `${count}, ` : ''}see '${commands.risk()}'`

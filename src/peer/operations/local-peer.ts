@@ -500,7 +500,7 @@ export class LocalPeer implements Peer {
   readonly stopCheck: Peer['stopCheck'] = (options = {}) =>
     this.#operations.run(options, (signal) =>
       checkStop(
-        { components: this.#needMember(), names: this.machineNames, clock: this.#deps.clock },
+        { components: this.#needMember(), names: this.machineNames, uploads: this.uploads, clock: this.#deps.clock },
         (options) => this.overview.report({ machine: undefined, zone: undefined, ...options }),
         signal,
       ),

@@ -1,6 +1,7 @@
 // Whether a member may stop, on whole peers in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { uploadLimits } from '../../../src/peer/buckets/uploads.ts'
 import { client } from '../buckets/buckets.ts'
 import { contentOf, simulatedCluster, textOf } from '../silence/cluster.ts'
 
@@ -113,10 +114,36 @@ test('private folders and storage machines are checked too', async () => {
   await call(reader.peer.folders.create('diary', { private: true }))
   await call(reader.peer.folders.put('diary', 'file', contentOf('text')))
   await machines.run(120_000)
+  const { reasons } = await call(reader.peer.stopCheck())
+  assert.match(reasons[0].message, /^no other reader of the folder diary exists; 'potluck folder grant diary/)
+
+  await call(reader.peer.folders.grant('diary', machines[1].sim.peer))
+  await machines.run(120_000)
   for (const { peer } of machines) assert.deepEqual((await call(peer.stopCheck())).reasons, [])
 
   machines.freeze(1)
   assert.ok((await kindsAt(machines, storage)).includes('quorum'))
+})
+
+test('the check waits for an active multipart upload, and ignores an abandoned one', async () => {
+  using machines = await simulatedCluster(4)
+  const { call, run, 0: receiver } = machines
+  const { uploads } = receiver.peer
+  const bucket = client(receiver, 'data')
+  await call(receiver.peer.folders.create('data'))
+  await call(bucket.putPart('abandoned', 1))
+  await run(uploadLimits.activeMs)
+  assert.deepEqual(await kindsAt(machines, receiver), [])
+
+  await call(bucket.putPart('busy', 1))
+  assert.deepEqual([await kindsAt(machines, receiver), await kindsAt(machines, machines[1])], [['uploads'], []])
+
+  await call(bucket.putPart('busy', 2))
+  const checking = receiver.peer.stopCheck()
+  await run(5_000)
+  const busy = uploads.multipart().find(({ key }) => key === 'busy')
+  await call(uploads.complete(busy, () => bucket.put('busy', 'text')))
+  assert.deepEqual((await call(checking)).reasons, [])
 })
 
 test('a lone machine is needed once it has data, and the check never stops it', async () => {
