@@ -84,6 +84,13 @@ test('a folder becomes private in place, with its history and the edits of an ab
     return [anna, ben].every((machine) => machine.blockBytes() < 4 * MiB)
   })
 
+  // The film's root is in the index group, which each holder releases separately, and is too small to count above.
+  for (const { peer, settings } of [anna, ben, lean])
+    await eventually(`${settings.name} has released the plain index`, async () => {
+      await peer.gc()
+      return !peer.reading.isHere(CID.parse(cid))
+    })
+
   const { key } = await folders.key('photos')
   for (const machine of [anna, ben, lean]) assert.equal(await storesPlain(machine, cid), false)
   assert.deepEqual(leaksIn(friend.at('home'), ['the first letter', 'letter.txt', ...formsOf(cid)]), [])
