@@ -45,6 +45,7 @@ export type {
   Peer,
   ProtocolStream,
   ServeOptions,
+  SubscriberChange,
   TopicMessage,
 } from './interfaces/library/types.ts'
 export { exitCodes } from './peer/home/errors.ts'

@@ -44,6 +44,8 @@ export const libraryOperations = {
   topics: {
     publish: method('one', { topic: text(), data: kind('bytes') }),
     subscribe: method('watch', { topic: text() }),
+    subscribers: method('one', { topic: text() }),
+    watchSubscribers: method('watch', { topic: text() }),
   },
   protocols: {
     dial: method('one', { peerId: text(), id: text() }),

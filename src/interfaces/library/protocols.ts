@@ -126,6 +126,7 @@ function requireId(id: unknown): void {
 
 function streamOf(online: Online, channel: Channel): ProtocolStream {
   channel.resetUnlessClosed?.()
+  channel.followReader?.()
   const drop = (cause?: unknown): void =>
     channel.abort(new NetError('STREAM_BROKEN', 'this side has dropped the stream', { cause }))
   const orDropped = async (work: () => Promise<void>): Promise<void> => {

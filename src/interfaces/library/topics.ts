@@ -1,15 +1,17 @@
 // An application's own topics, over the peer's gossipsub. Messages are signed, and in a private network encrypted for its members.
 // Delivery is best effort.
-import { abortable } from '../../base/abort.ts'
+import { type Abortable, abortable } from '../../base/abort.ts'
 import { Lru } from '../../base/lru.ts'
 import { sha256Text } from '../../core/block.ts'
+import type { PeerId } from '../../core/peer.ts'
 import { formatSize } from '../../core/units.ts'
 import { NetError } from '../../network/p2p/errors.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Online } from '../../peer/node/online.ts'
 import type { OnlineLifecycle } from '../../peer/node/online-lifecycle.ts'
 import { isPrivate, mayTalkTo, requireParticipant } from './audience.ts'
-import type { TopicMessage } from './types.ts'
+import { SubscriberChanges } from './subscriber-changes.ts'
+import type { SubscriberChange, TopicMessage } from './types.ts'
 
 const topicLimits = {
   nameBytesMax: 256,
@@ -36,7 +38,7 @@ export class Topics {
     this.#deps = deps
   }
 
-  async publish(topic: string, data: Uint8Array): Promise<{ recipients: number }> {
+  async publish(topic: string, data: Uint8Array, options: Abortable): Promise<{ recipients: number }> {
     requireTopic(topic)
     const online = requireParticipant(this.#deps.needOnline())
     if (data.byteLength > topicLimits.messageBytesMax)
@@ -44,7 +46,7 @@ export class Topics {
         'GOSSIP_TOO_LARGE',
         `a message can have at most ${formatSize(topicLimits.messageBytesMax)}; add the data and publish its CID`,
       )
-    return { recipients: await online.host.broadcast.publish(wireName(online, topic), data) }
+    return { recipients: await online.host.broadcast.publishPaced(wireName(online, topic), data, options) }
   }
 
   async *subscribe(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<TopicMessage> {
@@ -79,11 +81,45 @@ export class Topics {
     }
   }
 
+  async subscribers(topic: string): Promise<PeerId[]> {
+    requireTopic(topic)
+    return subscribersOf(requireParticipant(this.#deps.needOnline()), topic)
+  }
+
+  async *watchSubscribers(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<SubscriberChange> {
+    requireTopic(topic)
+    requireParticipant(this.#deps.needOnline())
+    const changes = new SubscriberChanges()
+
+    const stop = this.#deps.follow((online) => {
+      const update = (): void => changes.update(subscribersOf(online, topic))
+      const stopGossip = online.host.broadcast.subscriptionChanges.add(update)
+      const stopMembers = online.components.circles.readable.membership.onChange(update)
+      update()
+
+      return () => {
+        stopGossip()
+        stopMembers()
+        changes.update([])
+      }
+    })
+
+    try {
+      for (;;) yield await changes.next(signal)
+    } finally {
+      stop()
+    }
+  }
+
   #count(topic: string, change: number): void {
     const count = (this.#subscribers.get(topic) ?? 0) + change
     if (count > 0) this.#subscribers.set(topic, count)
     else this.#subscribers.delete(topic)
   }
+}
+
+function subscribersOf(online: Online, topic: string): PeerId[] {
+  return online.host.broadcast.listenersTo(wireName(online, topic)).filter((peer) => mayTalkTo(online, peer))
 }
 
 /**

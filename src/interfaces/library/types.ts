@@ -27,6 +27,12 @@ export interface TopicMessage {
   data: Bytes
 }
 
+export interface SubscriberChange {
+  peerId: string
+  /** False if the peer has unsubscribed or disconnected. */
+  subscribed: boolean
+}
+
 export interface ProtocolStream {
   /** The ID of the remote peer, verified by the handshake. */
   peerId: string
@@ -97,10 +103,14 @@ export interface Peer extends Inherited {
   }
   readonly blockstore: Blockstore
   readonly topics: {
-    /** `recipients` counts the connected subscribers that the message was sent to. */
+    /** Waits while the subscribers are behind. `recipients` counts the connected subscribers that the message was sent to. */
     publish(topic: string, data: Chunk, options?: Abortable): Promise<{ recipients: number }>
     /** The messages of other peers, from this call on. */
     subscribe(topic: string, options?: Abortable): AsyncGenerator<TopicMessage>
+    /** The peer IDs of the connected subscribers. */
+    subscribers(topic: string, options?: Abortable): Promise<string[]>
+    /** The present subscribers, and then every change. */
+    watchSubscribers(topic: string, options?: Abortable): AsyncGenerator<SubscriberChange>
   }
   readonly protocols: {
     /** Serves a protocol until the result is disposed. A handler that throws resets its stream. */

@@ -5,7 +5,7 @@
 // inside the event that delivers bytes has no effect, so it is called a microtask later.
 //
 // The stream is aborted if the remote reader stalls. Progress is visible only between two parts of a write, so parts
-// start small and grow while they drain quickly.
+// start small and grow while they drain quickly. Applications' streams have no such deadline (`followReader`).
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Abortable, abortable } from '../../base/abort.ts'
@@ -20,6 +20,7 @@ import type { Channel } from '../../core/ports.ts'
 import { times } from '../../core/times.ts'
 import { formatTime } from '../../core/units.ts'
 import { NetError } from './errors.ts'
+import { setWindow } from './libp2p/internals.ts'
 import { networkLimits } from './limits.ts'
 
 /** A write is sent in parts. These are the initial, smallest and largest sizes of a part. */
@@ -53,6 +54,9 @@ export class StreamChannel implements Channel {
   #lastWrite: Promise<void> = Promise.resolve()
   #writesWaiting = 0
   #isClosing = false
+  /** After `followReader`: the limit of the unread bytes and those in flight together. */
+  #windowBytes: number | undefined
+  #bytesSinceChange = 0
 
   /** Attaches to the stream synchronously, so that no bytes are lost, whether they arrived earlier or arrive later. */
   constructor(
@@ -95,6 +99,8 @@ export class StreamChannel implements Channel {
 
   async read({ signal }: Abortable = {}): Promise<Uint8Array[] | undefined> {
     signal?.throwIfAborted()
+    this.#adaptWindow()
+
     for (;;) {
       if (this.#unread.length === 0) this.#resume()
       if (this.#unread.length > 0) return this.#takeUnread()
@@ -121,6 +127,11 @@ export class StreamChannel implements Channel {
   resetUnlessClosed(): void {
     const close = this.#stream.close.bind(this.#stream)
     this.#stream.close = async (options) => (this.#isClosing ? await close(options) : this.abort(connectionLost()))
+  }
+
+  followReader(): void {
+    this.#windowBytes = networkLimits.slowReaderWindowBytes
+    this.#grantWindow()
   }
 
   abort(reason: Error): void {
@@ -160,7 +171,7 @@ export class StreamChannel implements Channel {
         watch()
       })
     }
-    watch()
+    if (this.#windowBytes === undefined) watch()
     try {
       while (this.#stream.writableNeedsDrain) await this.#drained(signal)
     } finally {
@@ -233,7 +244,32 @@ export class StreamChannel implements Channel {
     this.#unreadBytes = 0
     // Resume now, so that more data can arrive while the caller processes these pieces.
     this.#resume()
+    this.#grantWindow()
     return taken
+  }
+
+  /** Doubles the window for a reader that has to wait for data, and halves it for one that finds it full. */
+  #adaptWindow(): void {
+    if (this.#windowBytes === undefined) return
+
+    const { slowReaderWindowBytes, streamWindowBytes } = networkLimits
+    const isFull = this.#unreadBytes > this.#windowBytes - networkLimits.streamUpdateBytesMin
+    const hasFlowed = this.#unreadBytes === 0 && this.#bytesSinceChange >= this.#windowBytes
+    if (!isFull && !hasFlowed) return
+
+    const wantedBytes = isFull ? this.#windowBytes / 2 : this.#windowBytes * 2
+    this.#windowBytes = Math.max(slowReaderWindowBytes, Math.min(wantedBytes, streamWindowBytes))
+    this.#bytesSinceChange = 0
+  }
+
+  #grantWindow(): void {
+    if (this.#windowBytes === undefined || this.#ended) return
+
+    try {
+      setWindow(this.#stream, Math.max(0, this.#windowBytes - this.#unreadBytes))
+    } catch {
+      // The update cannot be sent because the connection is closing, which the next read reports.
+    }
   }
 
   #pauseIfFull = () => {
@@ -254,6 +290,8 @@ export class StreamChannel implements Channel {
     if (data instanceof Uint8Array) this.#unread.push(data)
     else for (const piece of data) this.#unread.push(piece)
     this.#unreadBytes += data.byteLength
+    this.#bytesSinceChange += data.byteLength
+    this.#grantWindow()
     if (this.#unreadBytes > this.#unreadMost) queueMicrotask(this.#pauseIfFull)
     this.#onArrival?.()
   }

@@ -171,7 +171,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   await deps.beforeStart?.(network)
   await startNode(created, options.listen)
   scope.defer(reopenGossipStreams({ ...created, clock, log }))
-  const broadcast = new GossipBroadcast({ gossip, log, keyring })
+  const broadcast = new GossipBroadcast({ gossip, clock, log, keyring })
   const reachable = await keepReachable(
     { ...deps, ...created, network, isChosen: (peer) => autoDialer.isHub(peer) },
     { ...(options.relay ?? { alwaysRelay: false, relayRate: 0 }), private: keyring !== undefined },

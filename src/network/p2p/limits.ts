@@ -14,6 +14,8 @@ export const networkLimits = {
   streamWindowBytes: 4 * MiB,
   /** The smallest window update that is sent. A stream's window is at least 256 KiB. */
   streamUpdateBytesMin: 16 * KiB,
+  /** The window of an application's stream whose reader is slow. It is the initial window of yamux. */
+  slowReaderWindowBytes: 256 * KiB,
   /** Bytes that a stream may have unread before it is paused. */
   channelReadBytesMax: 2 * MiB,
   /** Unread bytes at which an inbound stream is paused. Lower, because requests are small. */
@@ -138,6 +140,10 @@ export const networkLimits = {
   gossipPacketBytesMax: 4 * MiB,
   /** Gossip queued for one slow peer. Further messages to it are dropped. */
   gossipQueueBytesMax: 16 * MiB,
+  /** The same for applications' messages, behind which potluck's own have to wait. */
+  topicQueueBytesMax: 4 * MiB,
+  /** The queue above which an application's `publish` waits. The rest is for messages that are forwarded. */
+  topicQueueBytesPaced: 1 * MiB,
   /**
    * Inbound and outbound connections: js-libp2p's default, or 3/8 of the open-file limit, leaving the rest for files
    * and commands. Above this limit the least useful connections are closed.
@@ -229,8 +235,13 @@ export const networkTimes = {
   autonatMs: 30_000,
   /** Delay before asking a busy peer for a dial-back again. Until then this peer may not know that it needs a relay. */
   dialBackBusyMs: 15_000,
-  /** Delay before reopening a gossip stream, so that the closed connection's streams have closed too. */
-  gossipReopenMs: 200,
+  /**
+   * Delay before reopening a gossip stream, so that a closed connection's streams have closed too. It grows for a peer
+   * that keeps resetting the stream.
+   */
+  gossipReopen: { firstMs: 200, mostMs: 30_000 },
+  /** How long an application's message waits for one subscriber while another could take it. */
+  slowSubscriberMs: 3_000,
   /** The interval of gossipsub's heartbeat. It is the specification's figure, which gossipsub's defaults assume. */
   gossipHeartbeatMs: 1_000,
   /** How often a peer asks others to check whether it can be dialed. */

@@ -123,3 +123,29 @@ test('a writer waits for its reader, and a stream that breaks never ends as if i
   await second.close()
   await assert.rejects(reader.read(), { code: 'STREAM_BROKEN' })
 })
+
+test("a topic's subscribers are listed and followed until they unsubscribe, disconnect or lose their role", async () => {
+  await using admin = await temporary()
+  await using first = await invited(admin, { role: 'member' })
+  await using second = await invited(admin)
+  const news = first.topics.subscribe('news')
+  await until('it has a subscriber', async () => (await admin.topics.subscribers('news')).length > 0)
+  assert.deepEqual([await admin.topics.subscribers('news'), await admin.topics.subscribers('x')], [[idOf(first)], []])
+
+  const changes = admin.topics.watchSubscribers('news')
+  const expect = async (peerId, subscribed) => assert.deepEqual((await changes.next()).value, { peerId, subscribed })
+  const [firstId, secondId] = [idOf(first), idOf(second)]
+  await expect(firstId, true)
+  const kept = [second.topics.subscribe('news')]
+  await expect(secondId, true)
+  await news.return()
+  await expect(firstId, false)
+  await second.close()
+  await expect(secondId, false)
+
+  kept.push(first.topics.subscribe('news'))
+  await expect(firstId, true)
+  await admin.role(firstId, 'storage')
+  await expect(firstId, false)
+  for (const subscription of kept) await subscription.return()
+})

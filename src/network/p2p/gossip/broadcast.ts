@@ -1,14 +1,18 @@
 // Broadcasts signed messages to a topic's subscribers with gossipsub. Messages can be lost, so a component that needs
 // all of them must also reconcile. In a private network they are encrypted: a hub that forwards them cannot read them.
-import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
+import type { GossipsubMessage } from '@libp2p/gossipsub'
+import type { Abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { Listeners } from '../../../base/listeners.ts'
 import type { Log } from '../../../base/log.ts'
 import type { PeerId } from '../../../core/peer.ts'
 import type { Broadcast } from '../../../core/ports.ts'
 import { NetError } from '../errors.ts'
+import { type Gossip, onSubscriptionChange } from '../libp2p/internals.ts'
 import { networkLimits } from '../limits.ts'
 import { plainPeerId } from '../peer-id.ts'
 import type { Keyring } from '../secrets/keyring.ts'
+import { SendQueues } from './send-queues.ts'
 
 export interface BroadcastMessage {
   /** The author, proven by signature. It may differ from the peer that forwarded the message. */
@@ -17,13 +21,17 @@ export interface BroadcastMessage {
 }
 
 export class GossipBroadcast implements Broadcast {
-  readonly #gossip: GossipSub
+  /** Emits when the result of `listenersTo` may have changed, for any topic. */
+  readonly subscriptionChanges: Listeners<void>
+  readonly #gossip: Gossip
+  readonly #queues: SendQueues
   readonly #log: Log
   readonly #keyring: Pick<Keyring, 'seal' | 'unseal' | 'isStorage'> | undefined
   readonly #listeners = new Map<string, Listeners<BroadcastMessage>>()
 
   constructor(deps: {
-    gossip: GossipSub
+    gossip: Gossip
+    clock: Clock
     log: Log
     keyring: Pick<Keyring, 'seal' | 'unseal' | 'isStorage'> | undefined
   }) {
@@ -31,6 +39,10 @@ export class GossipBroadcast implements Broadcast {
     this.#log = deps.log
     this.#keyring = deps.keyring
     this.#gossip.addEventListener('gossipsub:message', ({ detail }) => this.#onMessage(detail))
+    this.#queues = new SendQueues(deps.gossip, deps.clock)
+
+    this.subscriptionChanges = new Listeners(deps.log, 'subscriptions')
+    onSubscriptionChange(deps.gossip, () => this.subscriptionChanges.emit())
   }
 
   /**
@@ -45,6 +57,11 @@ export class GossipBroadcast implements Broadcast {
       )
     if (this.#keyring?.isStorage) return 0
     return (await this.#gossip.publish(topic, this.#keyring?.seal(topic, bytes) ?? bytes)).recipients.length
+  }
+
+  /** Like `publish`, for applications: it first waits until the subscribers have taken the earlier messages. */
+  publishPaced(topic: string, bytes: Uint8Array, options: Abortable): Promise<number> {
+    return this.#queues.whenReady(topic, () => this.publish(topic, bytes), options)
   }
 
   /** Calls `listener` for every message from another peer. Returns a function that unsubscribes. */

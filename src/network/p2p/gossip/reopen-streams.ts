@@ -1,42 +1,63 @@
-// Gossip across several connections to one peer. gossipsub opens one stream per peer, on a new connection. When that
-// connection closes and another stays (one relayed, one direct), nothing opens the stream again and messages are lost.
-// Running identify again on the remaining connection makes gossipsub reopen it.
-import type { Connection, Libp2p } from '@libp2p/interface'
+// Reopens gossip streams. gossipsub opens one stream per peer, on a new connection. When that stream is reset, or its
+// connection closes and another stays (one relayed, one direct), nothing opens it again and all messages are lost.
+// Running identify again on a remaining connection makes gossipsub reopen it.
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
+import { backOffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { sentenceOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import { type Gossip, onGossipStreamLost } from '../libp2p/internals.ts'
 import { networkTimes } from '../limits.ts'
 
 export interface GossipStreamsDeps {
   node: Libp2p
+  gossip: Gossip
   identify: (connection: Connection) => Promise<unknown>
   clock: Clock
   log: Log
 }
 
-/** Reopens the gossip stream to a peer when one of its connections closes. Returns a function that stops this. */
-export function reopenGossipStreams({ node, identify, clock, log }: GossipStreamsDeps): () => void {
+/** Returns a function that stops the reopening. */
+export function reopenGossipStreams({ node, gossip, identify, clock, log }: GossipStreamsDeps): () => void {
   const waiting = new Map<string, () => void>()
-  const reopen = (peer: Connection['remotePeer']) => {
-    waiting.delete(peer.toString())
+  const losses = new WeakMap<Connection, { count: number; atMs: number }>()
+  let isStopped = false
+
+  const bestConnection = (peer: PeerId): Connection | undefined => {
     const open = node.getConnections(peer).filter(({ status, limits }) => status === 'open' && !limits)
-    const [best] = open.sort((a, b) => Number(b.direct) - Number(a.direct))
-    if (!best) return
-    identify(best).catch((error: unknown) =>
+    return open.find(({ direct }) => direct) ?? open[0]
+  }
+
+  const reopen = (peer: PeerId): void => {
+    waiting.delete(peer.toString())
+    const connection = bestConnection(peer)
+    if (!connection) return
+
+    identify(connection).catch((error: unknown) =>
       log.debug(`could not reopen the broadcast stream to ${peer}: ${sentenceOf(error)}`),
     )
   }
-  const onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>) => {
-    const key = remotePeer.toString()
-    if (waiting.has(key) || node.getConnections(remotePeer).length === 0) return
-    // Wait before reopening, because a connection's streams close a little later than the connection itself.
-    waiting.set(
-      key,
-      clock.timer(networkTimes.gossipReopenMs, () => reopen(remotePeer)),
-    )
+
+  const onLost = (peer: PeerId): void => {
+    const connection = bestConnection(peer)
+    if (isStopped || !connection || waiting.has(peer.toString())) return
+
+    const atMs = clock.monotonicMs()
+    const last = losses.get(connection)
+    const isRepeated = last !== undefined && atMs - last.atMs < 2 * networkTimes.gossipReopen.mostMs
+    const count = isRepeated ? last.count + 1 : 1
+    losses.set(connection, { count, atMs })
+
+    const cancel = clock.timer(backOffMs(count, networkTimes.gossipReopen), () => reopen(peer))
+    waiting.set(peer.toString(), cancel)
   }
+
+  const onClose = ({ detail }: CustomEvent<Connection>): void => onLost(detail.remotePeer)
   node.addEventListener('connection:close', onClose)
+  onGossipStreamLost(gossip, onLost)
+
   return () => {
+    isStopped = true
     node.removeEventListener('connection:close', onClose)
     for (const cancel of waiting.values()) cancel()
   }

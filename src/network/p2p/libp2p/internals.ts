@@ -13,6 +13,7 @@ import type {
   MultiaddrConnection,
   PeerInfo,
   SecuredConnection,
+  Stream,
   StreamMuxer,
   Transport,
   Upgrader,
@@ -183,6 +184,20 @@ export function onNewStream(muxer: StreamMuxer, onStream: (stream: FramedStream)
   }
 }
 
+interface WindowedStream {
+  recvWindow: number
+  maxStreamWindowSize: number
+  sendWindowUpdate(): void
+}
+
+/** Sets how much the other side may send from now on. What it has been granted already cannot be taken back. */
+export function setWindow(stream: Stream, bytes: number): void {
+  const windowed = stream as Stream & WindowedStream
+  windowed.recvWindow = bytes
+  windowed.maxStreamWindowSize = bytes
+  if (stream.status === 'open') windowed.sendWindowUpdate()
+}
+
 interface PingingMuxer extends StreamMuxer {
   ping(options: { signal: AbortSignal }): Promise<number>
 }
@@ -255,6 +270,14 @@ export type Kad = KadDHT & {
 }
 
 export type Gossip = GossipSub & {
+  readonly streamsOutbound: ReadonlyMap<string, { rawStream: Stream }>
+  sendRpc(
+    peer: string,
+    rpc: { messages?: { topic: string }[]; control?: Record<string, unknown[] | undefined> },
+  ): boolean
+  createOutboundStream(peer: Libp2pPeerId, connection: Connection): Promise<void>
+  handlePeerReadStreamError(error: Error, peer: Libp2pPeerId): void
+  removePeer(peer: Libp2pPeerId): void
   getMeshPeers(topic: string): string[]
   heartbeat(): Promise<void>
   readonly score: { background(): void; _backgroundInterval?: NodeJS.Timeout }
@@ -267,6 +290,50 @@ export async function runHeartbeat(gossip: Gossip): Promise<void> {
   clearInterval(gossip.score._backgroundInterval)
   gossip.score.background()
   await gossip.heartbeat()
+}
+
+/** Sends only the messages for which `hasRoom` is true. Subscriptions and control messages always pass. */
+export function filterGossip(gossip: Gossip, hasRoom: (stream: Stream, topic: string) => boolean): void {
+  const send = gossip.sendRpc.bind(gossip)
+
+  gossip.sendRpc = (peer, rpc) => {
+    const stream = gossip.streamsOutbound.get(peer)?.rawStream
+    if (!stream || !rpc.messages?.length) return send(peer, rpc)
+
+    const messages = rpc.messages.filter(({ topic }) => hasRoom(stream, topic))
+    // A reply to an IWANT may carry control messages too.
+    const hasControl = Object.values(rpc.control ?? {}).some((list) => list?.length)
+    return (messages.length > 0 || hasControl) && send(peer, { ...rpc, messages })
+  }
+}
+
+/** Calls `onLost` when the stream to a peer has closed, or the one from it has failed. */
+export function onGossipStreamLost(gossip: Gossip, onLost: (peer: Libp2pPeerId) => void): void {
+  const create = gossip.createOutboundStream.bind(gossip)
+  const handleError = gossip.handlePeerReadStreamError.bind(gossip)
+
+  gossip.createOutboundStream = async (peer, connection) => {
+    const before = gossip.streamsOutbound.get(peer.toString())
+    await create(peer, connection)
+
+    const after = gossip.streamsOutbound.get(peer.toString())
+    if (after !== before) after?.rawStream.addEventListener('close', () => onLost(peer), { once: true })
+  }
+  gossip.handlePeerReadStreamError = (error, peer) => {
+    handleError(error, peer)
+    onLost(peer)
+  }
+}
+
+/** Calls `onChange` when a peer has changed its subscriptions, or is gone. gossipsub has no event for the latter. */
+export function onSubscriptionChange(gossip: Gossip, onChange: () => void): void {
+  const remove = gossip.removePeer.bind(gossip)
+
+  gossip.addEventListener('subscription-change', onChange)
+  gossip.removePeer = (peer) => {
+    remove(peer)
+    onChange()
+  }
 }
 
 export interface Internals {
@@ -286,6 +353,7 @@ export async function checkInternals({ logger, upgrader, kads, gossip }: Interna
     expectMethods('kad-dht', routingTable.kb, ['verify', 'toIterable'])
   }
   expectMethods('gossipsub', gossip, ['getMeshPeers', 'heartbeat'])
+  expectMethods('gossipsub', gossip, ['sendRpc', 'createOutboundStream', 'handlePeerReadStreamError', 'removePeer'])
   expectMethods('gossipsub', gossip.score, ['background'])
   // The keyring mutates this map. If libp2p returned a copy, peers could still connect with replaced secrets.
   const encrypters = upgrader.getConnectionEncrypters()
@@ -311,7 +379,7 @@ async function checkConnection(transport: Transport, upgrader: Upgrader): Promis
   try {
     const muxer = muxerOf(await dialOver(transport, socket, multiaddr('/ip4/127.0.0.1/tcp/1'), options))
     expectMethods('yamux', muxer, ['ping', 'getRTT'])
-    expectMethods('yamux', await muxer.createStream({ signal }), rawMethods)
+    expectMethods('yamux', await muxer.createStream({ signal }), [...rawMethods, 'sendWindowUpdate'])
   } finally {
     socket.destroy()
   }

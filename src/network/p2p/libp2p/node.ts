@@ -293,7 +293,8 @@ const gossipOptions = {
   fastMsgIdFn: ({ from, signature }: { from?: Uint8Array; signature?: Uint8Array }): string =>
     Buffer.concat([from, signature].filter((part) => part !== undefined)).toString('latin1'),
   maxInboundDataLength: networkLimits.gossipPacketBytesMax,
-  maxOutboundBufferSize: networkLimits.gossipQueueBytesMax,
+  // This resets the stream. Messages are dropped earlier (gossip/send-queues.ts), so only control traffic can reach it.
+  maxOutboundBufferSize: networkLimits.gossipQueueBytesMax + networkLimits.gossipPacketBytesMax,
   // Do not penalize peers that share an IP address: many peers on one machine, or behind one NAT, are normal here.
   scoreParams: { IPColocationFactorWeight: 0 },
 }

@@ -28,7 +28,15 @@ function internals(): Internals {
     logger,
     upgrader,
     kads: [kad],
-    gossip: { getMeshPeers: nothing, heartbeat: nothing, score: { background: nothing } },
+    gossip: {
+      getMeshPeers: nothing,
+      heartbeat: nothing,
+      sendRpc: nothing,
+      createOutboundStream: nothing,
+      handlePeerReadStreamError: nothing,
+      removePeer: nothing,
+      score: { background: nothing },
+    },
   } as unknown as Internals
 }
 

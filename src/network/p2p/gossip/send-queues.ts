@@ -1,0 +1,82 @@
+// Flow control for gossip. gossipsub queues whatever it is given, and resets a peer's only stream when the queue
+// overflows. Here an application waits for its subscribers instead, and a message that finds a queue full is dropped.
+// Applications may fill only a part of each queue, which leaves room for potluck's own messages.
+import type { Stream } from '@libp2p/interface'
+import { type Abortable, abortable } from '../../../base/abort.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { Turns, TurnsByKey } from '../../../base/turns.ts'
+import { times } from '../../../core/times.ts'
+import { filterGossip, type Gossip } from '../libp2p/internals.ts'
+import { networkLimits, networkTimes } from '../limits.ts'
+
+const isOwnTopic = (topic: string): boolean => topic.startsWith('potluck/') && !topic.startsWith('potluck/app/')
+
+export class SendQueues {
+  readonly #gossip: Gossip
+  readonly #clock: Clock
+  readonly #topics = new TurnsByKey<string>()
+  /** Signing is asynchronous, so without turns many messages could find the same room. */
+  readonly #sending = new Turns()
+  /** Streams that did not drain in time. Nobody waits for them until they are empty. */
+  readonly #lagging = new WeakSet<Stream>()
+
+  constructor(gossip: Gossip, clock: Clock) {
+    this.#gossip = gossip
+    this.#clock = clock
+
+    filterGossip(gossip, (stream, topic) => {
+      const { gossipQueueBytesMax, topicQueueBytesMax } = networkLimits
+      return stream.writeBufferLength < (isOwnTopic(topic) ? gossipQueueBytesMax : topicQueueBytesMax)
+    })
+  }
+
+  /** Calls `send` once the subscribers have room. The messages of a topic keep their order. */
+  whenReady<T>(topic: string, send: () => Promise<T>, { signal }: Abortable): Promise<T> {
+    const sendIfReady = async (): Promise<{ result: T } | undefined> => {
+      signal?.throwIfAborted()
+      return this.#queuesOf(topic).full.length > 0 ? undefined : { result: await send() }
+    }
+
+    const sending = this.#topics.run(topic, async () => {
+      for (;;) {
+        const sent = await this.#sending.run(sendIfReady)
+        if (sent) return sent.result
+
+        const { full, isAnyReady } = this.#queuesOf(topic)
+        const patienceMs = isAnyReady ? networkTimes.slowSubscriberMs : times.stallMs
+        await Promise.all(full.map((stream) => this.#drainOrGiveUp(stream, patienceMs)))
+      }
+    })
+    return abortable(sending, signal)
+  }
+
+  #queuesOf(topic: string): { full: Stream[]; isAnyReady: boolean } {
+    const { streamsOutbound } = this.#gossip
+    const streams = this.#gossip.getSubscribers(topic).flatMap((id) => streamsOutbound.get(`${id}`)?.rawStream ?? [])
+    for (const stream of streams) if (stream.writeBufferLength === 0) this.#lagging.delete(stream)
+
+    const awaited = streams.filter((stream) => !this.#lagging.has(stream))
+    const full = awaited.filter((stream) => stream.writeBufferLength > networkLimits.topicQueueBytesPaced)
+    return { full, isAnyReady: full.length < awaited.length }
+  }
+
+  /** Requires half of the queue to drain, so that a peer cannot set the pace by taking a few bytes at a time. */
+  async #drainOrGiveUp(stream: Stream, patienceMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const check = (): void => {
+      if (stream.writeBufferLength <= networkLimits.topicQueueBytesPaced / 2) resolve(true)
+    }
+    // The stream writes in a listener of its own, which may run after this one.
+    const onDrain = (): void => queueMicrotask(check)
+    const giveUp = (): void => resolve(false)
+
+    stream.addEventListener('drain', onDrain)
+    stream.addEventListener('close', giveUp)
+    const cancel = this.#clock.timer(patienceMs, giveUp)
+    if (!(await promise)) this.#lagging.add(stream)
+
+    cancel()
+    stream.removeEventListener('drain', onDrain)
+    stream.removeEventListener('close', giveUp)
+  }
+}
