@@ -34,6 +34,14 @@ export const keeping = {
   expiresMs: optional(quantity('future', 'expiry time of the pin, milliseconds since 1970; default: never')),
 }
 
+export const replacing = {
+  replaces: optional(text('the CID of a pin to remove once the new pin has its copies and no name points to it')),
+}
+
+export const bounded = {
+  maxSize: optional(quantity('size', 'fail once the blocks have proved larger than this, whatever size they claim')),
+}
+
 export type KeepOptions = ObjectOf<typeof keeping>
 
 export const copiesReport = {
@@ -113,6 +121,7 @@ export const contentOperations = {
     body: 'path',
     options: {
       ...keeping,
+      ...replacing,
       offload: optional(flag('drop the local copy once other members hold all replicas; it is kept if they cannot')),
       reference: optional(flag('reference the files in place instead of copying them')),
       profile: optional(text('unixfs-v1-2025 or unixfs-v0-2015; default: the `profile` setting')),
@@ -139,6 +148,7 @@ export const contentOperations = {
       delete: optional(flag('delete unmodified files written by an earlier `get` that the source no longer has')),
       preserveMode: optional(flag('restore stored permissions')),
       preserveMtime: optional(flag('restore stored modification times')),
+      ...bounded,
     },
     result: got,
   }),

@@ -1,8 +1,8 @@
 // Operations on structured values that can link to other content. They are stored as DAG-CBOR and sent as DAG-JSON, in
 // which a link is `{ "/": CID }`. The library takes and returns JavaScript values instead (library.ts).
-import { byRef, contentOperations, copiesReport, keeping } from './content.ts'
+import { bounded, byRef, contentOperations, copiesReport, keeping, replacing } from './content.ts'
 import { type OptionsOf, operation, positional } from './operation.ts'
-import { bytes, object, optional, type TypeOf, text } from './schema.ts'
+import { bytes, flag, object, optional, type TypeOf, text } from './schema.ts'
 
 const stored = object({ cid: text(), ...copiesReport })
 export type DagStored = TypeOf<typeof stored>
@@ -18,6 +18,9 @@ export const dagOperations = {
       ...keeping,
       offload: contentOperations.add.options.offload,
       label: optional(text('label in pin listings')),
+      pin: optional(flag('false stores only the one block, without copies, and fetches nothing; default: true')),
+      ...replacing,
+      ...bounded,
     },
     result: stored,
   }),

@@ -91,7 +91,12 @@ export const nameOperations = {
     summary: 'List names that begin with a prefix',
     allows: 'read',
     positional: byPrefix,
-    options: { ...allowStale, ...allowPartial },
+    options: {
+      ...allowStale,
+      ...allowPartial,
+      after: optional(text('begin after this name, such as the last one of the previous page')),
+      limit: optional(count('the most names to list', { minimum: 1 })),
+    },
     gives: 'many',
     result: name,
   }),

@@ -7,7 +7,7 @@ import type { KeepOptions } from '../api/content.ts'
 import type { EndingUpload, PinInfo, PlaceInfo, PreviewInfo } from '../api/pins.ts'
 import { causeOf } from '../content/pins/verdict.ts'
 import { limits } from '../core/limits.ts'
-import { counted, formatSize, formatTime } from '../core/units.ts'
+import { counted, formatSize, formatTime, parseSize } from '../core/units.ts'
 import { lostText } from '../peer/health/findings/sentences.ts'
 import { NodeError } from '../peer/home/errors.ts'
 import { escapeControls, type Output, oneLine } from './output.ts'
@@ -24,6 +24,28 @@ export const offloadFlag: [flag: string, explain: string] = [
   '--offload',
   'drop the local copy once other members hold all replicas; if they cannot, keep it and exit with code 4',
 ]
+
+export const replacesFlag: [flag: string, explain: string] = [
+  '--replaces <cid>',
+  'unpin this CID once the new pin has its copies and no name points to it',
+]
+
+export const maxSizeFlag: [flag: string, explain: string] = [
+  '--max-size <size>',
+  'fail once the content has proved larger than this, such as 10MB, whatever size it claims',
+]
+
+/** `count` is the number of pins that the command makes. Throws REQUEST_INVALID. */
+export function replacesOf({ replaces }: Record<string, unknown>, count = 1): { replaces?: string } {
+  if (replaces === undefined) return {}
+  if (count > 1) throw new NodeError('REQUEST_INVALID', `--replaces needs a single new pin, not ${count}`)
+  return { replaces: String(replaces) }
+}
+
+/** Throws SIZE_INVALID. */
+export function maxSizeOf({ maxSize }: Record<string, unknown>): { maxSize?: number } {
+  return maxSize === undefined ? {} : { maxSize: parseSize(String(maxSize)) }
+}
 
 /** Throws REQUEST_INVALID, TIME_INVALID. */
 export function keepOptions({ copies, wait, expires }: Record<string, unknown>, output?: Output): KeepOptions {

@@ -20,6 +20,13 @@ export function durationFlag(output: Messages, flag: string, value: unknown): nu
   return durationMs
 }
 
+/** Parses a positive whole number. Throws REQUEST_INVALID. */
+export function countFlag(flag: string, value: unknown): number | undefined {
+  if (value === undefined) return undefined
+  if (/^[1-9]\d{0,14}$/.test(String(value))) return Number(value)
+  throw new NodeError('REQUEST_INVALID', `${flag} takes a number of at least 1, not '${value}'`)
+}
+
 /** Parses the value of `--at` or `--since` into milliseconds since 1970. Throws REQUEST_INVALID. */
 export function pastFlag(output: Messages, flag: string, text: string): number {
   try {

@@ -73,7 +73,7 @@ export async function* pagesBelow<Page extends { next?: string | undefined }, Op
   prefix: string,
   options: NoInfer<Options>,
 ): AsyncGenerator<Concluded<Page>> {
-  let after: string | undefined = ''
+  let after: string | undefined = options.after ?? ''
   while (after !== undefined) {
     const page: Concluded<Page> = await records.list(prefix, { ...options, after })
     yield page

@@ -15,7 +15,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { addEach } from '../../peer/operations/add-each.ts'
 import { define, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
-import { copiesText, keepFlags, keepOptions, offloadFlag } from '../pin-text.ts'
+import { copiesText, keepFlags, keepOptions, offloadFlag, replacesFlag, replacesOf } from '../pin-text.ts'
 
 interface AddFlags {
   reference?: boolean
@@ -38,6 +38,7 @@ export const registerAdd: Register = (parent) =>
     flags: [
       ...keepFlags,
       offloadFlag,
+      replacesFlag,
       ['--reference', 'reference the files in place instead of copying them (they must not change)'],
       ['--profile <name>', 'unixfs-v1-2025 (default), or unixfs-v0-2015 to match the CIDs of older Kubo releases'],
       ['--name <name>', 'point this cluster-wide name at the added content; requires a single path'],
@@ -63,7 +64,7 @@ export const registerAdd: Register = (parent) =>
       const { output, signal } = context
       const { pin, onlyHash, name, ...rest } = flags
       if (name !== undefined) requireNamable(name, paths, flags)
-      const pinOptions = keepOptions(given, output)
+      const pinOptions = { ...keepOptions(given, output), ...replacesOf(given, paths.length) }
       const needsPeer = (pin && !onlyHash) || name !== undefined
       await using peer = needsPeer
         ? await context.runningPeer()
@@ -85,7 +86,7 @@ export const registerAdd: Register = (parent) =>
         // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
         await output.result(document, text, follows ? added.cid : undefined)
         if (added.note) output.say(added.note)
-        if (before !== null && before !== added.cid && isCid(before))
+        if (before !== null && before !== added.cid && before !== pinOptions.replaces && isCid(before))
           output.say(
             `${name} previously pointed to ${before}, which is still stored; '${commands.pinRm(before)}' unpins it`,
           )

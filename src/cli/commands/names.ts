@@ -11,7 +11,7 @@ import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, type Register } from '../define.ts'
 import type { Output } from '../output.ts'
 import { partialFlag, partialOf } from '../partial.ts'
-import { durationFlag } from '../typed-flags.ts'
+import { countFlag, durationFlag } from '../typed-flags.ts'
 
 interface Flags {
   r?: string
@@ -46,11 +46,26 @@ export const registerNames: Register = (parent) => {
     name: 'ls',
     args: '[prefix]',
     summary: 'list names that begin with a prefix',
-    flags: [...staleFlags, partialFlag],
-    examples: ['potluck name ls', 'potluck --json name ls team/'],
+    flags: [
+      ...staleFlags,
+      partialFlag,
+      ['--after <name>', 'begin after this name, such as the last one of the previous page'],
+      ['--limit <n>', 'list at most this many names'],
+    ],
+    examples: [
+      'potluck name ls',
+      'potluck --json name ls team/',
+      'potluck name ls users/ --after users/kim --limit 100',
+    ],
     action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
+      const page = { after: flags.after as string | undefined, limit: countFlag('--limit', flags.limit) }
       let stale = 0
-      for await (const info of peer.names.list(prefix, { r: staleLevel(flags), ...partialOf(flags), signal })) {
+      for await (const info of peer.names.list(prefix, {
+        r: staleLevel(flags),
+        ...partialOf(flags),
+        ...page,
+        signal,
+      })) {
         if (info.stale) stale++
         await output.result(info, line(info))
       }

@@ -6,6 +6,7 @@ import { formatSize, formatTime, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import { define, onPeer, onReadingPeer, type Register } from '../define.ts'
 import { oneLine } from '../output.ts'
+import { maxSizeFlag, maxSizeOf } from '../pin-text.ts'
 import { targetAt, writeToStream } from '../target.ts'
 
 export const registerRead: Register = (parent) => {
@@ -30,6 +31,7 @@ const registerGet: Register = (parent) =>
       ],
       ['--preserve-mode', "restore the permissions stored by 'add --preserve-mode'"],
       ['--preserve-mtime', "restore the modification times stored by 'add --preserve-mtime'"],
+      maxSizeFlag,
     ],
     examples: [
       'potluck get bafy… -o photos',
@@ -41,6 +43,12 @@ const registerGet: Register = (parent) =>
       const { output, signal } = context
       const path = (flags.output as string | undefined) ?? resolve(lastName(ref))
       const target = await targetAt(path)
+      const limit = maxSizeOf(flags)
+      if (target !== 'place' && limit.maxSize !== undefined)
+        throw new NodeError(
+          'REQUEST_INVALID',
+          "--max-size needs a file or directory as output; 'cat --length' limits a stream",
+        )
       await using peer = await context.readingPeer('get')
       if (target !== 'place') {
         const size = await writeToStream(
@@ -58,6 +66,7 @@ const registerGet: Register = (parent) =>
           ...(flags.delete === true && { delete: true }),
           preserveMode: flags.preserveMode === true,
           preserveMtime: flags.preserveMtime === true,
+          ...limit,
           signal,
           onProgress: output.progress,
         })

@@ -54,7 +54,7 @@ import type {
   Shortage,
 } from './ports.ts'
 import { reasonToDrop } from './reconcile/release-proof.ts'
-import { restore, unpin } from './removing.ts'
+import { requestsOf, restore, unpin } from './removing.ts'
 import type { PassedTime } from './retention.ts'
 import { type CopiesOptions, setCopies } from './set-copies.ts'
 import { waitingAnywhere } from './shortage.ts'
@@ -144,6 +144,13 @@ export class Pins implements AsyncDisposable {
     if (this.#parts.holdings.repinned(pinKey(cid))) await this.register(cid, options)
 
     return await unpin(this.#parts, cid, options)
+  }
+
+  /** The IDs of the requests that keep content pinned, and the copies that they ask for. Throws PINS_UNREACHED. */
+  async requestsOf(cid: CID, options: Abortable): Promise<{ ids: string[]; copies: number }> {
+    await this.register(cid, options)
+
+    return await requestsOf(this.#parts, cid, options)
   }
 
   /**

@@ -11,6 +11,7 @@ import type { Parts } from './parts.ts'
 import {
   cidsOf,
   cidVersionOf,
+  copiesOf,
   encodePin,
   isRemoved,
   isTrash,
@@ -27,7 +28,7 @@ import type { UnpinOptions } from './types.ts'
 
 /** See `Pins.unpin`. */
 export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promise<boolean> {
-  const { signal, isFinal = false, isAutomatic = false, tag, onStillPinned } = options
+  const { signal, isFinal = false, isAutomatic = false, tag, expected, onStillPinned } = options
   const { records, time, reconciler, holdings, history } = deps
   if (isFinal && !isAutomatic) requireRight(deps.rights, deps.membership.self, 'skipTrash')
   const releases = history.mayRelease && !isAutomatic
@@ -35,8 +36,8 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   const { record, pin } = await recordOf(deps, cid, { signal })
   const kept = holdings.ownPin(key)
   const trashMs = isFinal ? 0 : deps.trashMs
-  // Include local requests that have not reached the record yet, or they would revive the pin later.
-  const known = pin && kept ? { ...mergePins(pin, kept), cid: pin.cid } : (pin ?? kept)
+  const known = withOwnRequests(pin, kept)
+  if (expected && !(known && isWanted(known) && activeIds(known).every((id) => expected.includes(id)))) return false
   if (!known || (known.pinRequests.length === 0 && !kept))
     return releases && isFinal && (await history.releaseEndedPin(cid, known, { signal }))
   if (trashMs > 0 && isTrash(known)) return false
@@ -59,6 +60,27 @@ export async function unpin(deps: Parts, cid: CID, options: UnpinOptions): Promi
   reconciler.release([key])
   if (isWanted(after)) onStillPinned?.(cidsOf(after).cid)
   return true
+}
+
+/** Includes local requests that have not reached the record yet, which would otherwise revive a removed pin. */
+function withOwnRequests(pin: Pin | undefined, own: Pin | undefined): Pin | undefined {
+  return pin && own ? { ...mergePins(pin, own), cid: pin.cid } : (pin ?? own)
+}
+
+function activeIds({ pinRequests }: Pin): string[] {
+  return pinRequests.flatMap((request) => (isRemoved(request) ? [] : request.id))
+}
+
+/** See `Pins.requestsOf`. */
+export async function requestsOf(
+  deps: Parts,
+  cid: CID,
+  options: Abortable,
+): Promise<{ ids: string[]; copies: number }> {
+  const { pin } = await recordOf(deps, cid, options)
+  const known = withOwnRequests(pin, deps.holdings.ownPin(pinKey(cid)))
+
+  return known && isWanted(known) ? { ids: activeIds(known), copies: copiesOf(known) } : { ids: [], copies: 0 }
 }
 
 /** True if a concurrent change of its copies (set-copies.ts) has kept a removed request alive. */

@@ -41,6 +41,8 @@ export interface UnpinOptions extends Abortable {
   isAutomatic?: boolean | undefined
   /** Ends only the pin request with this tag. Use it with `isAutomatic`. */
   tag?: string | undefined
+  /** Ends nothing if the pin has an active request whose ID is not listed, because it was pinned again. */
+  expected?: readonly string[] | undefined
   /** Called if other requests remain, with the CID that they were made for. */
   onStillPinned?: ((cid: string) => void) | undefined
 }

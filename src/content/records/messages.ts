@@ -116,7 +116,13 @@ const request = maps('request', 'type', {
   /** Promise to accept nothing for this key below the ballot. */
   prepare: { key, ballot },
   accept: { key, ballot, write },
-  list: { prefix: partOfKey, after: partOfKey, limit: count('limit', recordLimits.listed) },
+  /** With `target`, the receiver may omit the names that point at no content with that fingerprint. */
+  list: {
+    prefix: partOfKey,
+    after: partOfKey,
+    limit: count('limit', recordLimits.listed),
+    target: maybe(count('fingerprint')),
+  },
   past: { key },
   /** Return one hash per range, over the partitions in it that both members own. */
   hashes: { ranges: list('list of partitions', range, recordLimits.rangesMax) },

@@ -2,6 +2,7 @@
 // same order on every peer, until a user resolves the conflict. This file validates names and converts records for
 // display; records.ts stores them.
 
+import type { CID } from 'multiformats/cid'
 import * as contentAdvice from '../../advice/content.ts'
 import type { NameInfo, NamePolicy, PastValue } from '../../api/names.ts'
 import type { Abortable } from '../../base/abort.ts'
@@ -14,6 +15,7 @@ import { limits } from '../../core/limits.ts'
 import { type ChangeSource, Changes } from './changes.ts'
 import { keyFault } from './encoding.ts'
 import { RecordsError } from './errors.ts'
+import { fingerprintOf, namePrefix as prefix, targetOf } from './name-targets.ts'
 import type { Records } from './records.ts'
 import type {
   Found,
@@ -31,7 +33,13 @@ export interface SetOptions extends PutOptions {
   merge?: boolean
 }
 
-const prefix = 'name/'
+export interface PageOptions extends StaleOptions {
+  /** Begin after this name, which need not exist. */
+  after?: string | undefined
+  limit?: number | undefined
+}
+
+const shortestPage = 32
 
 export class Names {
   readonly #records: Records
@@ -84,14 +92,52 @@ export class Names {
   }
 
   /** Names that begin with the prefix, in order. Throws QUORUM_UNAVAILABLE at the end if there may be more. */
-  async *list(start: string, options: StaleOptions = {}): AsyncGenerator<NameInfo> {
+  async *list(
+    start: string,
+    { after = '', limit = Number.POSITIVE_INFINITY, ...options }: PageOptions = {},
+  ): AsyncGenerator<NameInfo> {
+    const cursor = after === '' ? '' : prefix + after.normalize('NFC')
+    if (cursor !== '' && keyFault(cursor) !== undefined)
+      throw new RecordsError('KEY_INVALID', `no list of names can continue after ${shown(after)}`)
+
+    // Removed names take room in a page too, so a short page could take a round trip for each of them.
+    const paging = { ...options, after: cursor, limit: Math.max(limit, shortestPage) }
     let gap: Error | undefined
-    for await (const page of pagesBelow(this.#records, prefix + start.normalize('NFC'), options)) {
+    let left = limit
+    for await (const page of pagesBelow(this.#records, prefix + start.normalize('NFC'), paging)) {
       if (page instanceof Inconclusive) gap = page.error
-      for (const found of acceptPartial(page).entries) yield listed(gap ? { ...found, stale: true } : found)
+      const entries = acceptPartial(page).entries.slice(0, left)
+      for (const found of entries) yield listed(gap ? { ...found, stale: true } : found)
+
+      left -= entries.length
+      if (left === 0) break
     }
 
     if (gap && !(options.partial ?? options.r === 'one')) throw gap
+  }
+
+  /** A name that points at this content, or into it, by any of its values. Throws QUORUM_UNAVAILABLE if one may. */
+  async pointingAt(cid: CID, { signal }: Abortable): Promise<string | undefined> {
+    const root = cid.toV1()
+    const isPointing = ({ siblings }: Found): boolean =>
+      siblings.some(({ value }) => value && targetOf(textOf(value))?.equals(root))
+    const reading = { r: 'one', signal } as const
+    let gap: Error | undefined
+
+    for await (const page of pagesBelow(this.#records, prefix, { ...reading, target: fingerprintOf(root) })) {
+      if (page instanceof Inconclusive) gap = page.error
+
+      for (const { key } of acceptPartial(page).entries.filter(isPointing)) {
+        // The members that have a newer value have omitted the name, so ask all of them again.
+        const again = await this.#records.list(key, { ...reading, limit: 1 })
+        const current = acceptPartial(again).entries.find((found) => found.key === key)
+        if (current && isPointing(current)) return key.slice(prefix.length)
+        if (again instanceof Inconclusive) gap = again.error
+      }
+    }
+
+    if (gap) throw gap
+    return undefined
   }
 
   /** The value in this member's replica, which may be outdated or absent. */

@@ -17,6 +17,7 @@ import { RecordsError, shownKey } from './errors.ts'
 import { Hints } from './hints.ts'
 import { addPast, pastWrites } from './history.ts'
 import { recordLimits } from './limits.ts'
+import { NameTargets } from './name-targets.ts'
 import type { Rings } from './rings.ts'
 import { hintRow, indexEnd, indexRow, keyOfIndexRow, kinds, partsOfRow, rowOf, rowsOf } from './rows.ts'
 import type { Rules } from './rules.ts'
@@ -53,6 +54,7 @@ const present = new Uint8Array(0)
 
 export class Replica {
   readonly digests = new PartitionDigests()
+  readonly nameTargets = new NameTargets(this)
   readonly hints: Hints
   readonly #deps: ReplicaDeps
   readonly #turns = new TurnsByKey<string>()
@@ -288,6 +290,7 @@ export class Replica {
         throw error
       })
       this.hints.note(key, missing)
+      this.nameTargets.replace(key, before, set)
       if (isOwner) {
         this.digests.replace(partition, key, rows.owned, bytes)
         this.#stoodIn.delete(key)

@@ -280,11 +280,18 @@ async function dropHere(replica: Replica, keys: readonly KeyHash[]): Promise<Ans
   return { type: 'done', isDone: dropped.every(Boolean) }
 }
 
-async function listHere(deps: ServeDeps, { prefix, after, limit }: Request & { type: 'list' }): Promise<Answer> {
+async function listHere(deps: ServeDeps, request: Request & { type: 'list' }): Promise<Answer> {
   const { replica, listingHooks } = deps
+  const { prefix, after, limit, target } = request
   const hooks = [...listingHooks].filter(([, other]) => other.startsWith(prefix) || prefix.startsWith(other))
   if (hooks.length > 0) await Promise.allSettled(hooks.map(([prepare]) => prepare()))
-  return carry(deps, replica.keys(prefix, after === '' ? undefined : after), (key) => replica.bytesOf(key), limit)
+
+  const bytesOf = (key: string): Uint8Array | undefined => replica.bytesOf(key)
+  if (target === undefined) return carry(deps, replica.keys(prefix, after === '' ? undefined : after), bytesOf, limit)
+
+  const { keys, more } = replica.nameTargets.find(target, after)
+  const page = carry(deps, keys, bytesOf, limit)
+  return { ...page, more: page.more || more }
 }
 
 /** As many records as one message carries; at least one, whatever its size. */
@@ -293,7 +300,7 @@ function carry(
   keys: Iterable<string>,
   bytesOf: (key: string) => Uint8Array | undefined,
   most: number = recordLimits.perMessage,
-): Answer {
+): Answer & { type: 'records' } {
   const state = { isNew: coverage.isNew, isReceiving: !coverage.isCurrent, epoch: rings.epoch }
   const records: Carried[] = []
   let sizeBytes = 0

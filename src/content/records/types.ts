@@ -213,6 +213,8 @@ export interface ListOptions extends StaleOptions {
   after?: string
   /** Entries in the answer, at most `recordLimits.listed`. */
   limit?: number
+  /** For a list of all names: members may omit those that point at no content with this fingerprint. */
+  target?: number
   /** Also report which members have sent each key. */
   withCopies?: boolean
 }

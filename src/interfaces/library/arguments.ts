@@ -75,7 +75,8 @@ function read(schema: Schema, value: unknown, name: string): unknown {
   const { items, properties } = choices.find(({ type }) => type === (Array.isArray(value) ? 'array' : 'object')) ?? {}
   if (items) return Array.from(value as unknown[], (item) => read(items as Schema, item, `each of ${name}`))
   if (properties && isOptions(value)) return readFields(properties as Fields, value)
-  if (name === 'ref' && isObject(value) && CID.asCID(value)) return cidFrom(value, name).toString()
+  if ((name === 'ref' || name === 'replaces') && isObject(value) && CID.asCID(value))
+    return cidFrom(value, name).toString()
   // An empty path, as from an unset variable, must not resolve to the working directory.
   if (value === '' && schema.format) throw new ArgumentError('REQUEST_INVALID', `${name} must not be empty`)
   // Times are rounded down, because file times such as `mtimeMs` have fractions of a millisecond.

@@ -1,7 +1,7 @@
 // Adapts the store to the blockstore interface of IPFS libraries. `put` verifies a block and stores it durably, without
 // a pin, as a loose block (src/content/store/loose-blocks.ts). `get` fetches a missing block as `cat` would.
 import { CID } from 'multiformats/cid'
-import { type Abortable, abortable } from '../../base/abort.ts'
+import type { Abortable } from '../../base/abort.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
 import { abandoned } from '../../base/failures.ts'
 import { readAtMost } from '../../content/files/pull.ts'
@@ -12,8 +12,13 @@ import { formatSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { RpcDeps } from '../../peer/kubo/deps.ts'
 import { refuseOnStorage } from '../../peer/operations/role-guard.ts'
+import type { UnpinnedBlocks } from '../../peer/operations/unpinned-blocks.ts'
 import { cidFrom } from './arguments.ts'
 import { blockFrom } from './bytes.ts'
+
+interface BlocksDeps extends RpcDeps {
+  unpinned: UnpinnedBlocks
+}
 
 interface Options {
   signal: AbortSignal
@@ -27,32 +32,24 @@ const writesAtOnce = 64
 class NotFoundError extends StoreError {}
 
 export class Blocks {
-  readonly #deps: RpcDeps
-  #comingBytes = 0
-  #collecting: Promise<unknown> | undefined
+  readonly #deps: BlocksDeps
 
-  constructor(deps: RpcDeps) {
+  constructor(deps: BlocksDeps) {
     this.#deps = deps
   }
 
   has(cid: CID, options: Options): Promise<boolean> {
     return this.#run(cid, options, async (signal) => {
-      await this.#finishDeleting(cid, signal)
+      await this.#deps.unpinned.finishDeleting(cid, signal)
       return this.#deps.readable.has(cid)
     })
   }
 
   put(cid: CID, content: AsyncIterable<Uint8Array>, options: Options): Promise<CID> {
     return this.#run(cid, options, async (signal) => {
-      const { store } = this.#deps
       const bytes = await readAtMost(content, limits.blockBytesMax, { signal })
       if (!bytes) throw new CoreError('BLOCK_TOO_LARGE', `a block can have at most ${formatSize(limits.blockBytesMax)}`)
-      const block = Block.verify(cid, bytes)
-      using _room = await this.#reserve(bytes.byteLength - store.heldSizeOf(cid), signal)
-      using lease = store.lease('blockstore', { isHeld: true })
-      await using writer = store.writer(lease)
-      await writer.put(block, { signal })
-      await writer.flush({ rows: store.loose.prepareKeep(cid) })
+      await this.#deps.unpinned.put(Block.verify(cid, bytes), signal)
       return cid
     })
   }
@@ -113,43 +110,6 @@ export class Blocks {
         throw new NodeError('REQUEST_INVALID', `the hash of ${cid} is reserved for private folders`)
       return work(signal)
     })
-  }
-
-  /** Collects the deleted blocks now if `cid` (or, if undefined, any block) is deleted but not yet collected. */
-  async #finishDeleting(cid: CID | undefined, signal: AbortSignal): Promise<void> {
-    const { store, operations, environment } = this.#deps
-    // Two rounds, because a collection that is already running may have begun before the deletion.
-    for (let round = 0; round < 2 && store.loose.awaitsCollection(cid); round++) {
-      this.#collecting ??= operations
-        .run({}, (signal) => environment.withReserve(() => store.finishDeletions({ signal })))
-        .finally(() => {
-          this.#collecting = undefined
-        })
-      await abortable(this.#collecting, signal)
-    }
-  }
-
-  /**
-   * Reserves capacity for a block, or throws STORE_FULL. A capacity of 0 sets no limit here: it only means that nothing
-   * is stored for others.
-   */
-  async #reserve(bytes: number, signal: AbortSignal): Promise<Disposable> {
-    const { store, peer } = this.#deps
-    const { capacity } = peer.settings
-    const fits = (): boolean =>
-      capacity === 0 || bytes === 0 || (store.heldBytes ?? store.stats().bytes) + this.#comingBytes + bytes <= capacity
-    if (!fits()) await this.#finishDeleting(undefined, signal)
-    if (!fits())
-      throw new StoreError(
-        'STORE_FULL',
-        `the capacity of ${formatSize(capacity)} is used up; delete blocks, or raise the capacity`,
-      )
-    this.#comingBytes += bytes
-    return {
-      [Symbol.dispose]: () => {
-        this.#comingBytes -= bytes
-      },
-    }
   }
 
   /** True if no other peer is connected or expected to connect, so that a search would only wait for its deadline. */

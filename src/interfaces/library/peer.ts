@@ -24,7 +24,7 @@ export function publicPeer(local: LocalPeer, calls: Calls, close: () => Promise<
     // Each chunk is copied for the application before the next is read, so the store can reuse its memory.
     cat: (ref: string, options: CatOptions) => local.cat(ref, { ...options, isPassing: 'rehashed' }),
     dag: { put: local.dag.putValue.bind(local.dag), get: local.dag.getValue.bind(local.dag) },
-    blockstore: new Blocks(deps),
+    blockstore: new Blocks({ ...deps, unpinned: local.unpinned }),
     topics: new Topics(deps),
     protocols,
     stop: (options: Parameters<Peer['stop']>[0]) =>

@@ -6,6 +6,7 @@ import { sha256Text } from '../../core/block.ts'
 import type { PeerId } from '../../core/peer.ts'
 import { formatSize } from '../../core/units.ts'
 import { NetError } from '../../network/p2p/errors.ts'
+import type { GossipBroadcast } from '../../network/p2p/gossip/broadcast.ts'
 import { NodeError } from '../../peer/home/errors.ts'
 import type { Online } from '../../peer/node/online.ts'
 import type { OnlineLifecycle } from '../../peer/node/online-lifecycle.ts'
@@ -46,7 +47,7 @@ export class Topics {
         'GOSSIP_TOO_LARGE',
         `a message can have at most ${formatSize(topicLimits.messageBytesMax)}; add the data and publish its CID`,
       )
-    return { recipients: await online.host.broadcast.publishPaced(wireName(online, topic), data, options) }
+    return { recipients: await gossipOf(online).publishPaced(wireName(online, topic), data, options) }
   }
 
   async *subscribe(topic: string, { signal }: { signal: AbortSignal }): AsyncGenerator<TopicMessage> {
@@ -58,7 +59,7 @@ export class Topics {
     const unread = new Lru<number, TopicMessage>(unreadBytesMax, ({ data }) => data.byteLength + overheadBytes)
     let [count, arrived] = [0, Promise.withResolvers<void>()]
     const unsubscribe = this.#deps.follow((online) =>
-      online.host.broadcast.subscribe(wireName(online, topic), ({ from, bytes }) => {
+      gossipOf(online).subscribe(wireName(online, topic), ({ from, bytes }) => {
         if (bytes.byteLength > messageBytesMax || !mayTalkTo(online, from)) return
         unread.set(count++, { from, data: new Uint8Array(bytes) })
         arrived.resolve()
@@ -93,7 +94,7 @@ export class Topics {
 
     const stop = this.#deps.follow((online) => {
       const update = (): void => changes.update(subscribersOf(online, topic))
-      const stopGossip = online.host.broadcast.subscriptionChanges.add(update)
+      const stopGossip = gossipOf(online).subscriptionChanges.add(update)
       const stopMembers = online.components.circles.readable.membership.onChange(update)
       update()
 
@@ -118,8 +119,15 @@ export class Topics {
   }
 }
 
+/** Only the simulator has another kind of broadcast, and it runs no library peers. */
+function gossipOf({ host }: Online): GossipBroadcast {
+  return host.broadcast as GossipBroadcast
+}
+
 function subscribersOf(online: Online, topic: string): PeerId[] {
-  return online.host.broadcast.listenersTo(wireName(online, topic)).filter((peer) => mayTalkTo(online, peer))
+  return gossipOf(online)
+    .listenersTo(wireName(online, topic))
+    .filter((peer) => mayTalkTo(online, peer))
 }
 
 /**

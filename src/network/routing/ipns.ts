@@ -95,6 +95,11 @@ export class Ipns extends WakeableWorker {
     if (own && deps.mayRenew?.(own.value) !== false) this.#own = own
   }
 
+  /** The value of this peer's own name. */
+  get ownValue(): string | undefined {
+    return this.#own?.value
+  }
+
   /**
    * Points this peer's name at `/ipfs/…` or `/ipns/…`. Resolves when that is durable and the servers of the DHT that can be reached
    * have it. Throws LIFETIME_INVALID, IPNS_INVALID and what the table throws.

@@ -13,16 +13,15 @@ import type { Store } from '../../content/store/open.ts'
 import { limits } from '../../core/limits.ts'
 import type { Progress } from '../../core/progress.ts'
 import type { Config } from '../home/config.ts'
-import { NodeError } from '../home/errors.ts'
 import type { Home } from '../home/home.ts'
 import { addContent, type Source } from './content.ts'
 import { OffloadingWriter } from './offloading.ts'
 import {
   copiesAdded,
-  hasClusterOptions,
   type PinningDeps,
   type PinRequestOptions,
   pinContent,
+  requireNoPinOptions,
   requireValidPinRequest,
   streamingPins,
   waitForCopies,
@@ -49,8 +48,7 @@ export async function add(deps: AddingDeps, source: Source, given: AddOptions & 
   const { pinning, home, collect } = deps
   const { onlyHash = false, signal, onProgress } = given
   const isPinned = !onlyHash && (given.pin ?? true)
-  if (!isPinned && hasClusterOptions(given))
-    throw new NodeError('REQUEST_INVALID', 'options for copies and expiry apply only to pinned content')
+  if (!isPinned) requireNoPinOptions(given)
   requireValidPinRequest(pinning, given)
   const options = {
     ...given,

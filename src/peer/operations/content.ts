@@ -42,6 +42,7 @@ import type { Ref } from '../../core/ref.ts'
 import type { LastSupplier } from '../../network/exchange/last-supplier.ts'
 import { NodeError } from '../home/errors.ts'
 import type { Online } from '../node/online.ts'
+import { requireWritable } from './size-limit.ts'
 
 export interface Content extends BlockReader, AsyncDisposable {
   /** Ensures that the store has the whole DAG, or only the blocks that `linksOf` selects. */
@@ -268,6 +269,7 @@ export async function writeContent(
     preserveMtime,
     requirePlace,
     attributesAt,
+    maxSize,
     signal,
     onProgress,
   }: GetOptions & Pick<WriteOptions, 'attributesAt'> & { name: string; requirePlace?: (path: string) => Promise<void> },
@@ -275,6 +277,11 @@ export async function writeContent(
   const startMs = clock.monotonicMs()
   const placed = new PlacedFiles()
   const target = await resolvePath(content, resolved, { signal })
+  if (maxSize !== undefined) {
+    // The content passes through the store, so that nothing is written unless all of it fits.
+    await content.fetchDag(target.cid, { signal })
+    await requireWritable(content, target.cid, { maxSize, signal })
+  }
   // Prefetch the directory structure, which is faster in one batch. File contents are written as they arrive.
   await content.prefetch(target.cid, { signal, linksOf: linksBesidesPieces })
   const named = output ?? name

@@ -10,15 +10,27 @@ import { limits } from '../../core/limits.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import { contentOf } from './content.ts'
 import type { Operations } from './in-flight.ts'
-import { copiesAdded, type PinningDeps, pinContent, requireValidPinRequest, waitForCopies } from './pins.ts'
+import {
+  copiesAdded,
+  type PinningDeps,
+  pinContent,
+  requireNoPinOptions,
+  requireValidPinRequest,
+  waitForCopies,
+} from './pins.ts'
 import type { KeyOptions, Reading } from './reading.ts'
+import type { Replacements } from './replace/replacements.ts'
 import { refuseOnStorage } from './role-guard.ts'
+import { requireWithin, withFetchLimit } from './size-limit.ts'
+import type { UnpinnedBlocks } from './unpinned-blocks.ts'
 
 interface DagDeps extends Pick<OnlineDeps, 'readable'> {
   operations: Operations
   reading: Reading
   needOnline: () => Online
   pinning: () => PinningDeps
+  replacements: Replacements
+  unpinned: UnpinnedBlocks
 }
 
 /** Base64, escapes and indentation make a value larger as JSON. */
@@ -46,14 +58,13 @@ export class Dag {
   /** Stores and pins a value. It is encoded synchronously, so the caller may modify it right after the call. */
   putValue(value: unknown, given: DagPutOptions): Promise<DagStored> {
     return this.#deps.operations.run(given, async (signal) => {
-      const [online, pinning, options] = [this.#deps.needOnline(), this.#deps.pinning(), { ...given, signal }]
-      refuseOnStorage(online)
-      requireValidPinRequest(pinning, options)
+      const options = { ...given, signal }
+      refuseOnStorage(this.#deps.needOnline())
       const block = blockOfValue(value)
-      const pinned = await this.#pin(block, options)
-      const settled = await waitForCopies(pinning, block.cid, options, { ...options, pinned })
-      if (options.offload) online.collectSoon()
-      return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
+      requireWithin(options, block.bytes.byteLength)
+
+      if (options.pin === false) return await this.#storeUnpinned(block, options)
+      return await this.#deps.replacements.around(options, (options) => this.#replicate(block, options))
     })
   }
 
@@ -61,6 +72,30 @@ export class Dag {
     return this.#deps.reading.run(ref, 'cat', options, (content, resolved, signal) =>
       resolveValue(content, resolved, { signal }),
     )
+  }
+
+  async #storeUnpinned(
+    block: Block,
+    options: DagPutOptions & KeyOptions & { signal: AbortSignal },
+  ): Promise<DagStored> {
+    const { reading, unpinned } = this.#deps
+    requireNoPinOptions(options)
+    // This refuses links into private folders: other peers can fetch an unpinned block too.
+    reading.linksFor(options)(block)
+
+    await unpinned.put(block, options.signal)
+    return { cid: block.cid.toString() }
+  }
+
+  async #replicate(block: Block, options: DagPutOptions): Promise<DagStored> {
+    const pinning = this.#deps.pinning()
+    requireValidPinRequest(pinning, options)
+
+    const pinned = await this.#pin(block, withFetchLimit(options))
+    const settled = await waitForCopies(pinning, block.cid, options, { ...options, pinned })
+    if (options.offload) this.#deps.needOnline().collectSoon()
+
+    return { cid: block.cid.toString(), ...copiesAdded(settled ?? pinned) }
   }
 
   async #pin(block: Block, options: DagPutOptions & KeyOptions): ReturnType<typeof pinContent> {

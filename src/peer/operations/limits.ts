@@ -29,4 +29,8 @@ export const operationTimes = {
   overviewPollMs: 30_000,
   /** The activity list combines a machine's changes into one entry if the gaps between them are at most this long. */
   activityPauseMs: 600_000,
+  /** How long a call with `replaces` waits for the new pin's copies, before it leaves the rest to the background. */
+  replaceWaitMs: 5_000,
+  /** The backoff between later attempts. The first is early, because a feed's name usually moves right after the call. */
+  replaceRetry: { firstMs: 500, mostMs: 600_000 },
 } as const

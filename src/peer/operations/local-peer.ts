@@ -31,7 +31,7 @@ import { resolvePath } from '../../content/files/read/resolve.ts'
 import { Activities } from '../../core/activities.ts'
 import { acceptPartial } from '../../core/inconclusive.ts'
 import type { PeerId } from '../../core/peer.ts'
-import type { LinksOf, Passing } from '../../core/ports.ts'
+import type { Passing } from '../../core/ports.ts'
 import { fetchingAndWriting } from '../../core/progress.ts'
 import { lastName } from '../../core/ref.ts'
 import { times } from '../../core/times.ts'
@@ -79,24 +79,20 @@ import { manageOrphans } from './orphans.ts'
 import { Overview } from './overview/overview.ts'
 import { PageLinks } from './page-links.ts'
 import { setPinCopies } from './pin-copies.ts'
-import {
-  defaultLabelOf,
-  listPins,
-  type PinningDeps,
-  pinContent,
-  pinStatus,
-  requireValidPinRequest,
-  waitForCopies,
-} from './pins.ts'
+import { pinRef } from './pin-ref.ts'
+import { listPins, type PinningDeps, pinContent, pinStatus } from './pins.ts'
 import { previewChange } from './preview.ts'
 import { type KeyOptions, Reading } from './reading.ts'
+import { Replacements } from './replace/replacements.ts'
 import { guardOperations } from './role-guard.ts'
 import { type RoutingIndex, routingIndex } from './routing-index.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
 import { peerSetup, type SetupDeps } from './setup/setup.ts'
+import { withFetchLimit } from './size-limit.ts'
 import { stat } from './stat.ts'
 import { checkup, connectionsOf, type OwnFacts, wholeStatus } from './status.ts'
 import { peerTrash } from './trash.ts'
+import { UnpinnedBlocks } from './unpinned-blocks.ts'
 import { verifyStore } from './verify.ts'
 import { peerWait } from './wait/wait.ts'
 
@@ -111,6 +107,8 @@ export class LocalPeer implements Peer {
   readonly thumbnails: Thumbnails
   readonly names: PeerNames
   readonly dag: Dag
+  readonly unpinned: UnpinnedBlocks
+  readonly #replacements: Replacements
   readonly folders: PeerFolders
   readonly kits: Peer['kits']
   readonly keys: AccessKeys
@@ -161,7 +159,10 @@ export class LocalPeer implements Peer {
     const settings = { config: () => this.#config, online: () => this.#online }
     const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
     this.names = peerNames({ ...parts, follow: this.follow, needOnline: () => this.#needOnline().components })
-    this.dag = new Dag({ ...parts, reading: this.reading, pinning: () => this.#pinning })
+    this.unpinned = new UnpinnedBlocks({ ...parts, capacity: () => this.#config.capacity })
+    this.#replacements = new Replacements({ ...parts, pinning: () => this.#pinning })
+    const stores = { unpinned: this.unpinned, replacements: this.#replacements }
+    this.dag = new Dag({ ...parts, ...stores, reading: this.reading, pinning: () => this.#pinning })
     this.mounts = new Mounts(ofMounts)
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
@@ -225,7 +226,8 @@ export class LocalPeer implements Peer {
     await this.#lifecycle.finishJoin()
     const lifecycle = new Lifecycle({ ...this.#deps, uploads: this.uploads, objects: () => this.#online?.objects })
     const workers = [this.#deps.activities!, this.links, this.overview, this.uploads, this.thumbnails, lifecycle]
-    runWorkers(this.#scope, this.#deps, [...workers, ...this.#monitor.workers])
+    runWorkers(this.#scope, this.#deps, [...workers, this.#replacements, ...this.#monitor.workers])
+    this.#scope.defer(this.follow((online) => this.#replacements.follow(online)))
     await this.#scope.use(this.rpc).resume()
     this.mounts.resume()
   }
@@ -246,31 +248,16 @@ export class LocalPeer implements Peer {
       if (typeof source === 'string') await requireNoMount(this.#deps, source, 'add a copy that is outside it')
       const collect = () => this.#collect({ signal })
       const profile = options.profile ?? this.#config.profile
-      return add({ ...this.#deps, pinning: this.#pinning, config: this.#config, collect }, source, {
-        ...options,
-        profile,
-        signal,
-      })
+      const deps = { ...this.#deps, pinning: this.#pinning, config: this.#config, collect }
+      return this.#replacements.around({ ...options, profile, signal }, (options) => add(deps, source, options))
     })
   }
 
   pinAdd(ref: string, options: PinOptions & KeyOptions = {}): Promise<PinInfo> {
-    return this.#operations.run(options, async (signal) => {
-      const kept = { ...options, signal }
-      requireValidPinRequest(this.#pinning, options)
-      const { cid, info } = await this.reading.run(ref, 'pin add', kept, async (content, resolved, signal) => {
-        const { cid } = await resolvePath(content, resolved, { signal })
-        // Refuse a link into a private folder if it is in a block that a client stored here (`loose`), because fetching
-        // the link would reveal its CID to other peers. Links in other blocks are not checked: fetched content may
-        // happen to include a file that a private folder also has.
-        const { loose } = this.#deps.store
-        const linksOf: LinksOf = (block) =>
-          loose.keeps(block.cid.multihash.bytes) ? this.reading.linksFor(options)(block) : this.#deps.linksOf(block)
-        await content.fetchDag(cid, { signal, ...(this.#online && loose.keeps(cid.multihash.bytes) && { linksOf }) })
-        const label = defaultLabelOf(ref)
-        return { cid, info: await pinContent(this.#pinning, cid, { ...options, label }, { signal }) }
-      })
-      return (await waitForCopies(this.#pinning, cid, options, { ...kept, pinned: info })) ?? info
+    return this.#operations.run(options, (signal) => {
+      const { store, linksOf } = this.#deps
+      const deps = { loose: store.loose, linksOf, reading: this.reading, pinning: this.#pinning }
+      return this.#replacements.around({ ...options, signal }, (options) => pinRef(deps, ref, options))
     })
   }
 
@@ -298,7 +285,7 @@ export class LocalPeer implements Peer {
   }
 
   get(ref: string, given: GetOptions = {}): Promise<Got> {
-    const options = { ...given, onProgress: fetchingAndWriting(given.onProgress) }
+    const options = withFetchLimit({ ...given, onProgress: fetchingAndWriting(given.onProgress) })
     const deps = { ...this.#deps, table: this.#deps.store.table('written') }
     return this.reading.run(ref, 'get', options, async (content, resolved, signal) => {
       const folders = options.preserveMode || options.preserveMtime ? this.#online?.folders : undefined

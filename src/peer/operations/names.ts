@@ -8,9 +8,8 @@ import type { Abortable } from '../../base/abort.ts'
 import { sentenceOf } from '../../base/errors.ts'
 import { RecordsError } from '../../content/records/errors.ts'
 import { parsePolicy, watchNames } from '../../content/records/names.ts'
-import { untilGap } from '../../core/inconclusive.ts'
+import { isUnanswered } from '../../core/inconclusive.ts'
 import { parseIpnsName } from '../../core/ipns-name.ts'
-import { parseRef } from '../../core/ref.ts'
 import type { AllFolders } from '../../folders/registry/all-folders.ts'
 import { ipnsInfo } from '../../network/routing/ipns.ts'
 import { NodeError } from '../home/errors.ts'
@@ -52,7 +51,13 @@ export function peerNames({ operations, needOnline, follow, clock, log }: NamesD
       operations.run(options, (signal) => needNames().remove(name, { ...given(options), signal })),
     list: (prefix = '', options = {}) =>
       operations.stream(options, (signal) =>
-        needNames().list(prefix, { r: options.r, partial: options.partial || undefined, signal }),
+        needNames().list(prefix, {
+          r: options.r,
+          partial: options.partial || undefined,
+          after: options.after,
+          limit: options.limit,
+          signal,
+        }),
       ),
     watch: (prefix = '', options = {}) =>
       operations.stream(options, (signal) => {
@@ -109,26 +114,16 @@ export async function requireUnnamed(
   options: Abortable,
 ): Promise<void> {
   if (members.standing !== 'member') return
-  const root = cid.toV1().toString()
-  const refuse = (cause: unknown): never => {
+
+  const name = await names.pointingAt(cid, options).catch((cause: unknown) => {
+    if (!isUnanswered(cause)) throw cause
     const why = `${cid} is kept, because a name may point to it (--force skips this check): ${sentenceOf(cause)}`
     throw new RecordsError('QUORUM_UNAVAILABLE', why, { retryable: true, cause })
-  }
+  })
+  if (name === undefined) return
 
-  const all = names.list('', { ...options, r: 'one', partial: false })
-  for await (const { name, value, conflicts } of untilGap(all, refuse)) {
-    if (![value, ...conflicts].some((value) => value !== null && rootIn(value) === root)) continue
-    const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
-    throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
-  }
-}
-
-function rootIn(value: string): string | undefined {
-  try {
-    return parseRef(value.trim()).root.toV1().toString()
-  } catch {
-    return undefined
-  }
+  const what = `the name '${name}' points to it; run '${commands.nameRm(name)}' first, or use --force`
+  throw new NodeError('STILL_NAMED', `${cid} is kept: ${what}`)
 }
 
 type Given<T> = { [K in keyof T]: Exclude<T[K], undefined> }

@@ -33,6 +33,7 @@ import { clusterTables } from '../home/tables.ts'
 import type { Components } from '../node/assemble.ts'
 import { requireMember } from '../node/membership.ts'
 import { rootsOf } from '../node/roots.ts'
+import { requireWithin, type SizeLimit } from './size-limit.ts'
 
 export interface PinningDeps {
   store: Pick<Store, 'get' | 'has' | 'sizeOf' | 'pins' | 'table'>
@@ -42,15 +43,21 @@ export interface PinningDeps {
   copies: number
 }
 
-export interface PinRequestOptions extends KeepOptions {
+export interface PinRequestOptions extends KeepOptions, SizeLimit {
   offload?: boolean | undefined
   /** The name that lists show for the pin. */
   label?: string | undefined
 }
 
 /** True if the request has options that need a cluster: copies, waiting, an expiry or offloading. */
-export function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequestOptions): boolean {
+function hasClusterOptions({ copies, wait, expiresMs, offload = false }: PinRequestOptions): boolean {
   return copies !== undefined || wait !== undefined || expiresMs !== undefined || offload
+}
+
+/** For content that is stored without a pin. Throws REQUEST_INVALID. */
+export function requireNoPinOptions(request: PinRequestOptions & { replaces?: string | undefined }): void {
+  if (hasClusterOptions(request) || request.replaces !== undefined)
+    throw new NodeError('REQUEST_INVALID', 'options for copies, expiry and replacing apply only to pinned content')
 }
 
 /** Throws COPIES_INVALID, REQUEST_INVALID, NO_PEER and NO_MEMBER before any work is done. */
@@ -80,6 +87,7 @@ function requireCount(name: string, count: number | undefined): void {
 /**
  * Pins a DAG whose blocks are all stored here and leased. When it resolves, the pin is durable here and the other
  * members have been asked for copies. `dagBytes` is the total size of the distinct blocks; it is measured if omitted.
+ * Throws DAG_TOO_LARGE.
  */
 export async function pinContent(
   pinning: PinningDeps,
@@ -92,13 +100,17 @@ export async function pinContent(
 ): Promise<PinInfo> {
   const { signal } = options
   const pins = clusterPins(pinning)
+  const needsSize = pins !== undefined || request.maxSize !== undefined
+  const sizeBytes = dagBytes ?? (needsSize ? (await measureDag(pinning.store, cid, { signal })).dagBytes : 0)
+  requireWithin(request, sizeBytes)
+
   if (!pins) {
     await pinLocally(pinning, cid, options.writer)
     const isForgotten = pinning.components?.members.standing === 'forgotten'
     const note = isForgotten && `only this machine keeps it: ${pinning.components!.members.status()}`
     return { ...localInfo(pinning, cid), ...(note && { note }) }
   }
-  const sizeBytes = dagBytes ?? (await measureDag(pinning.store, cid, { signal })).dagBytes
+
   const { copies, expiresMs, offload } = request
   const label = request.label === undefined ? undefined : labelOf(request.label)
   const given = { copies, sizeBytes, expiresMs, offload, ...(label !== undefined && { label }) }

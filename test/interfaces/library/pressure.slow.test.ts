@@ -66,10 +66,10 @@ test("a stalled subscriber holds up neither the others nor potluck's own message
 
   const paused = [sender, reader].flatMap((peer) => streams(peer, stalled))
   for (const stream of paused) stream.pause()
-  let recipients
-  for (const number of numbers(150)) ({ recipients } = await sender.topics.publish('frames', frame(number)))
+  const sent = []
+  for (const number of numbers(150)) sent.push(await sender.topics.publish('frames', frame(number)))
   await until('the burst has arrived', () => frames.length === 150)
-  assert.equal(recipients, 1)
+  assert.deepEqual([sent.at(0), sent.at(-1)], [{ recipients: 2 }, { recipients: 1 }])
   assert.equal(await hostOf(sender).broadcast.publish('potluck/test', Uint8Array.of(7)), 1)
 
   for (const stream of paused) stream.resume()

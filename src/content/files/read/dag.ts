@@ -59,6 +59,26 @@ export async function measureDag(reader: SizingReader, root: CID, options: Abort
   return size
 }
 
+/** True if `part` is below `root`. The search is breadth-first, so it finds a feed's previous head at once. */
+export async function containsBlock(reader: BlockReader, root: CID, part: CID, options: Abortable): Promise<boolean> {
+  const seen = new Seen()
+  const wanted = keyOf(part)
+  let level = [root]
+
+  while (level.length > 0) {
+    const next: CID[] = []
+    for (const cid of level) {
+      const links = cid.code === codecs.raw ? [] : linksOf(await reader.get(cid, options))
+      if (links.some((link) => keyOf(link) === wanted)) return true
+      if (seen.isFull) throw tooLarge()
+
+      for (const link of links) if (link.code !== codecs.raw && seen.add(link)) next.push(link)
+    }
+    level = next
+  }
+  return false
+}
+
 /** A DAG that was measured before. */
 export interface MeasuredDag {
   root: CID

@@ -6,7 +6,7 @@ import { bytes, type Fields } from '../../../api/schema.ts'
 import { NodeError } from '../../../peer/home/errors.ts'
 import type { KeyOptions } from '../../../peer/operations/reading.ts'
 
-const keeping = ['copies', 'wait', 'expiresMs']
+const keeping = ['copies', 'wait', 'expiresMs', 'replaces']
 const writing = ['w', 'strict', 'ifVersion']
 
 /** The allowed arguments of each route. An argument that can be the request body is allowed only as that. */
@@ -18,9 +18,9 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   find: ['ref'],
   export: ['ref'],
   import: ['pin'],
-  'dag/put': [...keeping, 'offload', 'label'],
+  'dag/put': [...keeping, 'offload', 'label', 'pin', 'maxSize'],
   'dag/get': ['ref'],
-  'pin/add': ['ref', ...keeping],
+  'pin/add': ['ref', ...keeping, 'maxSize'],
   'pin/set': ['ref', 'copies', 'all'],
   'pin/rm': ['ref', 'force'],
   'pin/restore': ['ref'],
@@ -29,7 +29,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   'name/get': ['name', 'r', 'strict'],
   'name/set': ['name', 'value', ...writing, 'merge'],
   'name/rm': ['name', ...writing],
-  'name/ls': ['prefix', 'r', 'partial'],
+  'name/ls': ['prefix', 'r', 'partial', 'after', 'limit'],
   'name/watch': ['prefix', 'initial'],
   'name/history': ['name', 'r'],
   'name/policies': [],

@@ -1,0 +1,101 @@
+// Finds the local names that point at given content, so that removing a pin need not list all names. The index is in
+// memory. The first lookups build it in slices, and every change of a name then updates it.
+import type { CID } from 'multiformats/cid'
+import { compareByCodePoint } from '../../base/code-points.ts'
+import { parseRef } from '../../core/ref.ts'
+import { recordLimits } from './limits.ts'
+import type { SiblingSet } from './version.ts'
+
+export const namePrefix = 'name/'
+
+interface LocalNames {
+  keys(prefix: string, after: string | undefined): Iterable<string>
+  read(key: string): { set: SiblingSet } | undefined
+}
+
+/** The CID at which a name's value begins. Undefined if the value is other text. */
+export function targetOf(value: string): CID | undefined {
+  try {
+    return parseRef(value.trim()).root.toV1()
+  } catch {
+    return undefined
+  }
+}
+
+/** The end of the hash, as a small integer, which takes no memory of its own. Other content may have the same one. */
+export function fingerprintOf({ multihash }: CID): number {
+  return multihash.bytes.subarray(-4).reduce((sum, byte) => (sum * 256 + byte) % 2 ** 30, 0)
+}
+
+function fingerprintsIn(set: SiblingSet | undefined): number[] {
+  return (set?.siblings ?? []).flatMap(({ write: { value } }) => {
+    const target = value && targetOf(Buffer.from(value).toString())
+    return target ? [fingerprintOf(target)] : []
+  })
+}
+
+export class NameTargets {
+  readonly #names: LocalNames
+  readonly #keys = new Map<number, string | Set<string>>()
+  /** The last key that the index was built for. */
+  #builtUpTo: string | undefined
+  #isBuilt = false
+
+  constructor(names: LocalNames) {
+    this.#names = names
+  }
+
+  /** Call once a change of a record is durable. */
+  replace(key: string, before: SiblingSet, after: SiblingSet): void {
+    const isUsed = this.#isBuilt || this.#builtUpTo !== undefined
+    if (!isUsed || !key.startsWith(namePrefix)) return
+
+    for (const fingerprint of fingerprintsIn(before)) this.#delete(fingerprint, key)
+    for (const fingerprint of fingerprintsIn(after)) this.#add(fingerprint, key)
+  }
+
+  /**
+   * The keys after `after` that may point at content with this fingerprint, in order. If `more` is true, they end with
+   * the last key that was examined, whatever it points at, and the caller continues after that.
+   */
+  find(fingerprint: number, after: string): { keys: string[]; more: boolean } {
+    const isAfter = (key: string | undefined): boolean => key !== undefined && compareByCodePoint(key, after) > 0
+    do this.#buildSlice()
+    while (!this.#isBuilt && !isAfter(this.#builtUpTo))
+
+    const keys = this.#keysOf(fingerprint).filter(isAfter).sort(compareByCodePoint)
+    const last = this.#builtUpTo
+    if (this.#isBuilt || last === undefined) return { keys, more: false }
+
+    return { keys: [...keys.filter((key) => compareByCodePoint(key, last) < 0), last], more: true }
+  }
+
+  #buildSlice(): void {
+    if (this.#isBuilt) return
+
+    const keys = Iterator.from(this.#names.keys(namePrefix, this.#builtUpTo)).take(recordLimits.namesIndexed).toArray()
+    for (const key of keys)
+      for (const fingerprint of fingerprintsIn(this.#names.read(key)?.set)) this.#add(fingerprint, key)
+
+    this.#builtUpTo = keys.at(-1)
+    this.#isBuilt = keys.length < recordLimits.namesIndexed
+  }
+
+  #keysOf(fingerprint: number): string[] {
+    const keys = this.#keys.get(fingerprint) ?? []
+    return typeof keys === 'string' ? [keys] : [...keys]
+  }
+
+  // Most content has one name, and a set would take several times the memory of that key.
+  #add(fingerprint: number, key: string): void {
+    const keys = this.#keys.get(fingerprint) ?? key
+    if (typeof keys !== 'string') keys.add(key)
+    else this.#keys.set(fingerprint, keys === key ? key : new Set([keys, key]))
+  }
+
+  #delete(fingerprint: number, key: string): void {
+    const keys = this.#keys.get(fingerprint)
+    const isEmptied = keys instanceof Set ? keys.delete(key) && keys.size === 0 : keys === key
+    if (isEmptied) this.#keys.delete(fingerprint)
+  }
+}

@@ -1,0 +1,96 @@
+// The replacements that wait for copies or for a name to move. They are stored, so that they continue after a restart.
+// Losing one only leaves its old pin in place.
+import { backOffMs } from '../../../base/backoff.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { limits } from '../../../core/limits.ts'
+import type { Table } from '../../../core/ports.ts'
+import { flag, list, message, row, type TypeOf, text } from '../../../core/shapes.ts'
+import { NodeError } from '../../home/errors.ts'
+import { operationTimes } from '../limits.ts'
+
+const cid = text('CID', limits.recordKeyBytesMax)
+const replacement = row('replacement', {
+  old: cid,
+  successor: cid,
+  /** The old pin's requests before the successor was pinned. Any other request cancels the replacement. */
+  requests: list('list of requests', text('request', limits.recordKeyBytesMax), limits.recordValueBytesMax),
+  isContained: flag,
+  isOffloaded: flag,
+  isByKey: flag,
+})
+export type Replacement = TypeOf<typeof replacement>
+
+const rows = message(replacement, {
+  refuse: (what) => new NodeError('HOME_INVALID', `the record of a replaced pin has ${what}`),
+})
+
+interface Entry {
+  replacement: Replacement
+  attempts: number
+  dueMs: number
+}
+
+export class PendingReplacements {
+  readonly #table: Table
+  readonly #clock: Clock
+  /** By the old CID. */
+  readonly #entries = new Map<string, Entry>()
+
+  constructor(table: Table, clock: Clock) {
+    this.#table = table
+    this.#clock = clock
+
+    for (const [old, value] of table.range({}))
+      this.#entries.set(old, { replacement: rows.decode(value), attempts: 0, dueMs: 0 })
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** The time until the next attempt is due. */
+  get delayMs(): number {
+    const dueMs = this.#entries.values().reduce((first, one) => Math.min(first, one.dueMs), Number.POSITIVE_INFINITY)
+    return Math.max(0, dueMs - this.#clock.monotonicMs())
+  }
+
+  /** Yields each replacement that is due, and schedules its next attempt. */
+  *takeDue(): Generator<Replacement> {
+    for (const old of [...this.#entries.keys()]) {
+      const entry = this.#entries.get(old)
+      if (!entry || entry.dueMs > this.#clock.monotonicMs()) continue
+
+      entry.dueMs = this.#clock.monotonicMs() + backOffMs(++entry.attempts, operationTimes.replaceRetry)
+      yield entry.replacement
+    }
+  }
+
+  retrySoon(): void {
+    const soonMs = this.#clock.monotonicMs() + operationTimes.replaceRetry.firstMs
+    for (const entry of this.#entries.values())
+      Object.assign(entry, { attempts: 0, dueMs: Math.min(entry.dueMs, soonMs) })
+  }
+
+  async add(replacement: Replacement): Promise<void> {
+    const dueMs = this.#clock.monotonicMs() + operationTimes.replaceRetry.firstMs
+    this.#entries.set(replacement.old, { replacement, attempts: 1, dueMs })
+
+    await this.#table.write([{ put: replacement.old, value: rows.encode(replacement) }])
+  }
+
+  /** Does nothing if the replacement has been changed since it was taken. */
+  async remove(replacement: Replacement): Promise<void> {
+    if (this.#entries.get(replacement.old)?.replacement !== replacement) return
+
+    this.#entries.delete(replacement.old)
+    await this.#table.write([{ delete: replacement.old }])
+  }
+
+  /** Call before a replaced pin ends. What it has replaced in turn is then replaced by its successor. */
+  async passOn({ old, successor, isContained, isOffloaded }: Replacement): Promise<void> {
+    const earlier = this.#entries.values().filter(({ replacement }) => replacement.successor === old)
+
+    for (const { replacement } of earlier.toArray())
+      await this.add({ ...replacement, successor, isOffloaded, isContained: replacement.isContained && isContained })
+  }
+}

@@ -1,0 +1,200 @@
+// `replaces`: ends a pin once its successor has its copies, and no name points to it. The call that pins the successor
+// does that if it can within seconds. Otherwise this worker does, for example after the name of a feed has moved on.
+import { CID } from 'multiformats/cid'
+import type { PinInfo } from '../../../api/pins.ts'
+import { type Abortable, withDeadline } from '../../../base/abort.ts'
+import { codeOf, sentenceOf } from '../../../base/errors.ts'
+import { missingBlock } from '../../../base/failures.ts'
+import { type StepResult, WakeableWorker, whileActive } from '../../../base/worker.ts'
+import { containsBlock } from '../../../content/files/read/dag.ts'
+import { targetOf } from '../../../content/records/name-targets.ts'
+import { parseCid } from '../../../core/cid.ts'
+import { may } from '../../../core/rights.ts'
+import { counted } from '../../../core/units.ts'
+import { NodeError } from '../../home/errors.ts'
+import type { Online, OnlineDeps } from '../../node/online.ts'
+import { operationTimes } from '../limits.ts'
+import {
+  clusterPins,
+  holdersPossible,
+  type PinningDeps,
+  type PinRequestOptions,
+  pinStatus,
+  unpinContent,
+} from '../pins.ts'
+import type { KeyOptions } from '../reading.ts'
+import { copiesNeeded, decideReplacement } from './decide.ts'
+import { PendingReplacements, type Replacement } from './pending.ts'
+
+interface ReplacementsDeps extends Pick<OnlineDeps, 'store' | 'readable' | 'clock' | 'log'> {
+  needOnline: () => Online
+  pinning: () => PinningDeps
+}
+
+interface ReplaceOptions extends PinRequestOptions, KeyOptions, Abortable {
+  replaces?: string | undefined
+}
+
+type Pinned = { cid: string; note?: string | undefined }
+
+export class Replacements extends WakeableWorker {
+  readonly name = 'replaced pins'
+  readonly #deps: ReplacementsDeps
+  readonly #pending: PendingReplacements
+
+  constructor(deps: ReplacementsDeps) {
+    super()
+    this.#deps = deps
+    this.#pending = new PendingReplacements(deps.store.table('replacements'), deps.clock)
+  }
+
+  /**
+   * Runs `pin`, and then replaces the pin that the options name. Unless they set the copies, the successor gets at least
+   * as many as the old pin. Throws REQUEST_INVALID, NO_PEER and PINS_UNREACHED before it runs `pin`.
+   */
+  async around<Options extends ReplaceOptions, Result extends Pinned>(
+    options: Options,
+    pin: (options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    const { replaces, offload = false, isByKey = false, signal } = options
+    if (replaces === undefined) return await pin(options)
+
+    const old = parseCid(replaces.trim())
+    if (!old) throw new NodeError('REQUEST_INVALID', `only a CID can be replaced, not '${replaces.slice(0, 80)}'`)
+    this.#deps.needOnline()
+
+    // Read the requests first. Two calls that replace each other's pins then cannot both end one.
+    const { ids: requests, copies } = await this.#requestsOf(old, { signal })
+    const inherits = options.copies === undefined && copies > this.#deps.pinning().copies
+    const result = await pin(inherits ? { ...options, copies } : options)
+
+    const successor = CID.parse(result.cid)
+    if (requests.length === 0 || successor.toV1().equals(old.toV1())) return result
+
+    // The blocks of an offloaded pin may be gone from here. The old pin then goes to the trash.
+    const isContained =
+      (await containsBlock(this.#deps.readable, successor, old, { signal }).catch(missingBlock)) ?? false
+    const replacement = { old: `${old}`, successor: result.cid, requests, isContained, isOffloaded: offload, isByKey }
+    const obstacle = await this.#attemptNow(
+      replacement,
+      options.copies ?? Math.max(copies, this.#deps.pinning().copies),
+      { signal },
+    )
+    if (obstacle === undefined) return result
+
+    await this.#pending.add(replacement)
+    this.wake()
+    const note = `${old} stays pinned for now, and is removed later: ${obstacle}`
+    return { ...result, note: result.note === undefined ? note : `${result.note}; ${note}` }
+  }
+
+  /** Tries again when a member returns or joins, which may make the awaited copies. The result stops that. */
+  follow({ components }: Online): () => void {
+    return components.members.onChange(() => {
+      if (this.#pending.size === 0) return
+
+      this.#pending.retrySoon()
+      this.wake()
+    })
+  }
+
+  status(): string {
+    return `${counted(this.#pending.size, 'replaced pin waits', 'replaced pins wait')} for copies or for a name to change`
+  }
+
+  async step(signal: AbortSignal): Promise<StepResult> {
+    for (const replacement of this.#pending.takeDue()) {
+      const obstacle = await this.#attempt(replacement, { signal }).catch((error) => obstacleOf(error, signal))
+      if (obstacle === undefined) await this.#pending.remove(replacement)
+      else this.#deps.log.debug(`the replaced pin ${replacement.old} stays for now: ${obstacle}`)
+    }
+
+    const { mostMs } = operationTimes.replaceRetry
+    const delayMs = Math.min(this.#pending.delayMs, mostMs)
+    return whileActive(delayMs, { unless: delayMs < mostMs / 2 })
+  }
+
+  /** Waits briefly for the copies if enough members are online, and then makes the first attempt. */
+  async #attemptNow(replacement: Replacement, wantedCopies: number, options: Abortable): Promise<string | undefined> {
+    const { components } = this.#deps.needOnline()
+    const pins = clusterPins(this.#deps.pinning())
+    const needed = copiesNeeded(wantedCopies, this.#possibleCopies(replacement))
+    const online = components.members.members().filter(({ liveness, capacity }) => liveness === 'alive' && capacity > 0)
+    if (pins && online.length < needed) return 'too few members are online for the copies of the new pin'
+
+    try {
+      const wait = async (signal: AbortSignal) => await pins?.wait(CID.parse(replacement.successor), needed, { signal })
+      await withDeadline(this.#deps.clock, operationTimes.replaceWaitMs, 'copying the new pin', wait, options)
+      return await this.#attempt(replacement, options)
+    } catch (error) {
+      return obstacleOf(error, options.signal)
+    }
+  }
+
+  /** Ends the old pin, or returns why it has to stay. Undefined also if there is nothing left to replace. */
+  async #attempt(replacement: Replacement, options: Abortable): Promise<string | undefined> {
+    const { requests, isContained, isByKey } = replacement
+    const { members, ledger } = this.#deps.needOnline().components
+    const pinning = this.#deps.pinning()
+    const cid = CID.parse(replacement.old)
+
+    const successor = await this.#statusOf(CID.parse(replacement.successor), options)
+    const old = successor && (await this.#statusOf(cid, options))
+    if (!successor || !old || cid.equals(CID.parse(replacement.successor))) return undefined
+
+    const maySkipTrash = !isByKey && may(ledger, members.self, 'skipTrash')
+    const possibleCopies = this.#possibleCopies(replacement)
+    const decision = decideReplacement({ old, successor, possibleCopies, isContained, maySkipTrash })
+    if (decision === 'wait') return `the new pin has ${successor.held} of ${successor.copies} copies`
+
+    const name = await this.#nameOf(cid, options)
+    if (name !== undefined) return `the name '${name}' points to it`
+
+    await this.#pending.passOn(replacement)
+    const pins = clusterPins(pinning)
+    if (pins)
+      await pins.unpin(cid, { ...options, isFinal: decision === 'end', isAutomatic: isByKey, expected: requests })
+    else if (requests.includes(this.#localRequest(cid) ?? '')) await unpinContent(pinning, cid, options)
+    return undefined
+  }
+
+  #possibleCopies({ isOffloaded }: Replacement): number {
+    const pinning = this.#deps.pinning()
+    return holdersPossible(pinning, isOffloaded ? pinning.components?.members.self : undefined)
+  }
+
+  async #statusOf(cid: CID, options: Abortable): Promise<PinInfo | undefined> {
+    try {
+      return await pinStatus(this.#deps.pinning(), cid, options)
+    } catch (error) {
+      if (codeOf(error) === 'NOT_PINNED') return undefined
+      throw error
+    }
+  }
+
+  async #nameOf(cid: CID, options: Abortable): Promise<string | undefined> {
+    const { members, names, ipns } = this.#deps.needOnline().components
+    if (targetOf(ipns.ownValue ?? '')?.equals(cid.toV1())) return `/ipns/${members.self}`
+
+    return members.standing === 'member' ? await names.pointingAt(cid, options) : undefined
+  }
+
+  async #requestsOf(cid: CID, options: Abortable): Promise<{ ids: string[]; copies: number }> {
+    const pins = clusterPins(this.#deps.pinning())
+    if (pins) return await pins.requestsOf(cid, options)
+
+    const local = this.#localRequest(cid)
+    return { ids: local === undefined ? [] : [local], copies: 0 }
+  }
+
+  /** A local pin has no requests, but its time changes too when it is pinned again. */
+  #localRequest(cid: CID): string | undefined {
+    return this.#deps.store.pins.get(cid)?.addedMs.toString()
+  }
+}
+
+/** The successor is pinned by now, so a failure only postpones the replacement. */
+function obstacleOf(error: unknown, signal: AbortSignal | undefined): string {
+  signal?.throwIfAborted()
+  return sentenceOf(error)
+}
