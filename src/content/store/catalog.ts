@@ -70,6 +70,15 @@ const formatVersion = 3
 const versionWithDisks = 4
 const [registryRow, diskPrefix] = ['disks/registry', 'disk:']
 
+// With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and leaves
+// others pending forever. With both off, a single promise reports whether a change is durable.
+export const catalogOptions = {
+  maxDbs: 12,
+  eventTurnBatching: false,
+  overlappingSync: false,
+  mapSize: storeLimits.catalogMappedBytes,
+}
+
 function countsOf(count: (name: keyof Counts) => number): Counts {
   return Object.fromEntries(countNames.map((name) => [name, count(name)])) as Record<keyof Counts, number>
 }
@@ -179,15 +188,7 @@ export class Catalog implements AsyncDisposable {
       await prepareLockFile(path).catch((error) => {
         throw writeError(error, path)
       })
-      // With `eventTurnBatching` or `overlappingSync`, a failed commit rejects promises that cannot be caught and
-      // leaves others pending forever. With both off, a single promise reports whether a change is durable.
-      const root = open({
-        path,
-        maxDbs: 12,
-        eventTurnBatching: false,
-        overlappingSync: false,
-        mapSize: storeLimits.catalogMappedBytes,
-      })
+      const root = open({ ...catalogOptions, path })
       guardExit(root)
       const lastTransaction = () => (root.getStats() as { lastTxnId: number }).lastTxnId
       const flush = platform.commitNeedsFlush ? commitFlusher(join(path, 'data.mdb')) : undefined

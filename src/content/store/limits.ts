@@ -52,6 +52,10 @@ export const storeLimits = {
    * pages read until then count twice in the process's memory use.
    */
   catalogMappedBytes: 8 * 1024 * MiB,
+  /** The unused space from which the catalog is shrunk. Ordinary commits leave a few megabytes unused. */
+  shrinkBytesMin: 16 * MiB,
+  /** The space that the copy of a catalog must leave free, for other programs and for what the estimate omits. */
+  shrinkSpareBytes: 4 * MiB,
   /** Bytes that one writer may have in flight: twice what is written concurrently, so that the disk never idles. */
   writeBytesMax: 16 * MiB,
   /** Blocks that one writer may have in flight. This bounds the cost of many tiny blocks. */

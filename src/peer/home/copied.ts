@@ -8,6 +8,7 @@
 // or rolling back a whole disk, is not detected; folders/state/writers.ts and records/dots.ts make those cases
 // harmless.
 
+import type { BigIntStats } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
@@ -34,13 +35,7 @@ interface CopyDeps {
 /** Takes new writer IDs if the home directory was duplicated. Throws if the catalog cannot be inspected or written. */
 export async function noticeCopy({ home, store, random, log }: CopyDeps): Promise<void> {
   const places = store.table('home')
-  const catalog = await stat(home.at('catalog/data.mdb'), { bigint: true })
-  // Compare the inode if the file system keeps inodes stable. Also compare it if timestamps are coarse, as on FAT, even
-  // though unstable inodes then cause false alarms: there a duplicate can have the same change time.
-  const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
-  const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
-  const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
-  const place = Buffer.from(`${ino} ${birthtimeNs} ${ctimeNs}`)
+  const place = await placeOf(home, await catalogOf(home))
   const noted = places.get(placeRow)
   if (noted && place.equals(noted)) return
   if (noted) {
@@ -56,4 +51,30 @@ export async function noticeCopy({ home, store, random, log }: CopyDeps): Promis
   }
   // Written last, so that the duplicate is detected again after a crash in the steps above.
   await places.write([{ put: placeRow, value: place }])
+}
+
+/** Call when potluck itself has replaced the catalog's file `old`. A duplicate is still detected afterwards. */
+export async function noteNewCatalog(
+  { home, store }: Pick<CopyDeps, 'home' | 'store'>,
+  old: BigIntStats,
+): Promise<void> {
+  const places = store.table('home')
+  const noted = places.get(placeRow)
+  if (!noted || !(await placeOf(home, old)).equals(noted)) return
+
+  await places.write([{ put: placeRow, value: await placeOf(home, await catalogOf(home)) }])
+}
+
+function catalogOf(home: Home): Promise<BigIntStats> {
+  return stat(home.at('catalog/data.mdb'), { bigint: true })
+}
+
+async function placeOf(home: Home, catalog: BigIntStats): Promise<Buffer> {
+  // Compare the inode if the file system keeps inodes stable. Also compare it if timestamps are coarse, as on FAT, even
+  // though unstable inodes then cause false alarms: there a duplicate can have the same change time.
+  const needsInode = (await fileSystemAt(home.path)).stableInodes || catalog.ctimeNs % 1_000_000n === 0n
+  const [ino, birthtimeNs] = [needsInode ? catalog.ino : 0, hasBirthTime(catalog) ? catalog.birthtimeNs : 0]
+  const { ctimeNs } = await stat(home.at('identity.key'), { bigint: true })
+
+  return Buffer.from(`${ino} ${birthtimeNs} ${ctimeNs}`)
 }

@@ -6,7 +6,7 @@ import type { Peer } from '../../api/operations.ts'
 import type { Abortable } from '../../base/abort.ts'
 import { systemClock } from '../../base/clock.ts'
 import { sentenceOf } from '../../base/errors.ts'
-import { countingLog } from '../../base/failures.ts'
+import { countingLog, logged } from '../../base/failures.ts'
 import { type AdjustableLog, type Log, silentLog } from '../../base/log.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Scope } from '../../base/scope.ts'
@@ -14,6 +14,7 @@ import { trySyncWithOneFlush } from '../../content/files/system/many-files.ts'
 import { linksOf } from '../../content/files/unixfs/links.ts'
 import { WrittenPieces } from '../../content/files/write/written-pieces.ts'
 import { openStore } from '../../content/store/open.ts'
+import { shrinkCatalog } from '../../content/store/shrink-catalog.ts'
 import { Autostart } from '../autostart/autostart.ts'
 import { realAlertPorts } from '../health/alerts/delivery.ts'
 import { adviceOn, suggestPresence } from '../health/presence/advice.ts'
@@ -22,6 +23,7 @@ import { finishChange } from '../home/change.ts'
 import { type Config, mergeConfig, readSettings } from '../home/config.ts'
 import { withDiskDefaults } from '../home/config-disks.ts'
 import { settingWarning } from '../home/config-warnings.ts'
+import { noteNewCatalog } from '../home/copied.ts'
 import type { Home } from '../home/home.ts'
 import { lockHome } from '../home/lock.ts'
 import { makeReserve, withReserve } from '../home/reserve.ts'
@@ -77,9 +79,11 @@ export async function openPeer({
   // An identity key alone does not prove earlier use: the user may have copied it into a new home directory.
   const wasUsed = existsSync(home.at('identity.key')) && ['blocks', 'reserve'].some((name) => existsSync(home.at(name)))
   await makeReserve(deps)
+  const oldCatalog = await shrinkCatalog({ log, space: () => home.space() }, home.path)
   const storeDeps = { ...deps, trySyncWithOneFlush }
   const store = scope.use(await withReserve(home, () => openStore(storeDeps, { directory: home.path, wasUsed })))
   scope.defer(home.guard(() => store.requireHome()))
+  if (oldCatalog) await noteNewCatalog({ home, store }, oldCatalog).catch(logged(log, 'note the new catalog'))
   await finishChange({ home, store })
 
   const settings = await readSettings(home)
