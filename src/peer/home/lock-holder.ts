@@ -25,6 +25,8 @@ export interface Holder extends ProcessIdentity {
   site?: string | undefined
   /** The file name of its liveness socket, if it could create one. */
   pulse?: string
+  /** A worker thread holds the lock. It can end before its process, and its liveness socket ends with it. */
+  isThread?: boolean
   /** The command that the process runs: `start` for a peer, or another one that opens the store briefly. */
   doing: string
 }
@@ -70,7 +72,8 @@ export async function isAlive(home: Home, holder: Holder): Promise<boolean> {
   if (isRenamed && holder.pulse !== undefined) return await byPulse()
   if (!exists(holder.pid)) return false
   const started = hasStartTimes ? await startOf(holder.pid) : undefined
-  return started === undefined ? await byPulse() : started === holder.started
+  if (started !== undefined && started !== holder.started) return false
+  return started === undefined || holder.isThread ? await byPulse() : true
 }
 
 function exists(pid: number): boolean {

@@ -1,9 +1,10 @@
 // Lets only one process at a time open a home directory. The lock is a file that names the process; it is taken by
 // hard-linking a finished file into place, which is atomic, so two processes that start at once cannot both succeed. A
-// lock whose process is gone (crash, power loss) is stale and is replaced.
+// lock whose process or thread is gone (crash, power loss) is stale and is replaced.
 
 import fs, { readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { isMainThread } from 'node:worker_threads'
 import * as commands from '../../advice/commands.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -46,6 +47,7 @@ export async function lockHome(
       ...(await thisProcess()),
       site: await siteOf(home),
       ...(stopPulse && { pulse }),
+      ...(!isMainThread && { isThread: true }),
       doing: options.doing,
     }
     await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })

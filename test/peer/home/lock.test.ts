@@ -6,6 +6,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { Worker } from 'node:worker_threads'
 import { systemClock } from '../../../src/base/clock.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { Home } from '../../../src/peer/home/home.ts'
@@ -43,6 +44,28 @@ test('a command that holds the home for a moment is waited for, with a limit', (
     const waiting = take(home, 'verify', 60_000)
     await release()
     await (await waiting)()
+  }))
+
+test('the lock of a worker thread holds until that thread has ended', () =>
+  withHome(async (home) => {
+    const program = `const { parentPort, workerData: { source, path } } = require('node:worker_threads')
+      const load = (file) => import(new URL(file, source))
+      Promise.all(['peer/home/home.ts', 'peer/home/lock.ts', 'base/clock.ts', 'base/random.ts'].map(load)).then(async (all) => {
+        const { Home, lockHome, systemClock: clock, systemRandom: random } = Object.assign({}, ...all)
+        await lockHome({ home: new Home(path), clock, random }, { doing: 'start', waitMs: 0 })
+        parentPort.on('message', () => {}).postMessage('locked')
+      })`
+    const workerData = { source: new URL('../../../src/', import.meta.url).href, path: home.path }
+    const worker = new Worker(program, { eval: true, execArgv: [], workerData })
+    try {
+      await once(worker, 'message')
+      await assert.rejects(take(home, 'start'), { code: 'ALREADY_RUNNING' })
+    } finally {
+      await worker.terminate()
+    }
+
+    await (await take(home, 'start'))()
+    assert.deepEqual(await readdir(home.path), [])
   }))
 
 test('the lock of a process that is gone is recovered, by exactly one of many', () =>
