@@ -100,13 +100,17 @@ export function cidFrom(value: unknown, what: string): CID {
   }
 }
 
+const globFields = ['path', 'content', 'mode', 'mtime']
+
 function entriesFrom(value: unknown, what: string, signal: AbortSignal): AsyncIterable<MemoryEntry> {
   const entryFrom = (entry: unknown): MemoryEntry => {
     const { path, content } = Object(entry) as { path: unknown; content: unknown }
     if (typeof path !== 'string') throw wrongArgument('the path of each entry', 'a string', path)
-    // An entry without content is a directory only if its path ends in a slash. Otherwise the content was probably
-    // forgotten, and the entry is rejected.
+    // An entry without content is a directory if its path ends in a slash, or if it has the form that Helia's
+    // `globSource` yields. Otherwise the content was probably forgotten, and the entry is rejected.
     if (path.endsWith('/') && content === undefined) return { path: path.slice(0, -1), content }
+    const isOfGlob = path.startsWith('/') && Object.keys(entry as object).every((key) => globFields.includes(key))
+    if (isOfGlob && content === undefined) return { path, content }
     return { path, content: contentFrom(content, `the content of '${path.slice(0, 80)}'`, signal) }
   }
   // An array is validated and copied immediately; other iterables as they are read.

@@ -105,6 +105,13 @@ test('a directory from memory has the CID that it has on a disk, and one pin', a
     assert.deepEqual(await peer.addAll(entries, { profile, onlyHash: true }), { ...fromDisk, path: '-' })
   }
   const { cid } = await peer.addAll(chunks(...entries))
+  const globbed = [...Object.entries(files), ['b'], ['empty'], ['b/c']].map(([path, content]) => ({
+    path: `/${path}`,
+    content,
+    mode: undefined,
+  }))
+  for (const order of [globbed, globbed.toReversed()]) assert.equal((await peer.addAll(order)).cid, cid)
+  await assert.rejects(peer.addAll([{ path: '/a', contents: 'misspelled' }]), { code: 'REQUEST_INVALID' })
   for (const path of ['a', 'a/below', 'b', '../up', 'x//y', '', '\ud800'])
     await assert.rejects(peer.addAll([...entries, { path, content: '' }]), { code: 'NAME_INVALID' }, path)
   await assert.rejects(peer.addAll([{ path: 'a', contents: 'misspelled' }]), { code: 'REQUEST_INVALID' })
