@@ -33,6 +33,11 @@ const list = [
 const listed = hasTypes ? execFileSync(process.execPath, list, { cwd: root, encoding: 'utf8' }).split(/\r?\n/) : []
 const used = new Set(listed.map((path) => resolve(root, path)))
 const dist = join(root, 'dist')
+
+// A public type that names a component would bring hundreds of files into every user's compilation.
+const internal = listed.find((path) => /dist\/peer\/(node|operations)\/|node_modules\/(@libp2p|lmdb)\//.test(path))
+if (internal) throw new Error(`the library's declarations lead to ${internal}`)
+
 if (used.has(join(dist, 'index.d.ts')))
   for (const path of readdirSync(dist, { recursive: true, encoding: 'utf8' }))
     if (path.endsWith('.d.ts') && !used.has(join(dist, path))) rmSync(join(dist, path))

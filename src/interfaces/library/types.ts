@@ -9,8 +9,8 @@ import type { ObjectOf } from '../../api/schema.ts'
 import type { Abortable } from '../../base/abort.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerId } from '../../core/peer.ts'
+import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { Config } from '../../peer/home/config.ts'
-import type { LocalPeer } from '../../peer/operations/local-peer.ts'
 
 type Chunk = Uint8Array | ArrayBuffer | string
 type Bytes = Uint8Array<ArrayBuffer>
@@ -75,11 +75,25 @@ type Exposed<T> = {
 type Declared = Exposed<Omit<Operations, 'status' | 'config' | 'dag' | typeof Symbol.asyncDispose>>
 
 /** Properties that earlier potluck versions exposed without documenting them. */
-export interface Undocumented extends Pick<LocalPeer, 'goOnline' | 'machineNames' | 'routing' | 'shutDown'> {
-  readonly keys: Pick<LocalPeer['keys'], 'ended' | 'onRevoked'>
-  readonly links: Pick<LocalPeer['links'], 'wake'>
-  readonly mounts: Pick<LocalPeer['mounts'], 'resume' | typeof Symbol.asyncDispose>
-  readonly overview: Pick<LocalPeer['overview'], 'spaceSamples'>
+export interface Undocumented {
+  goOnline(): Promise<void>
+  shutDown: () => Promise<void>
+  readonly machineNames: ReadonlyMap<PeerId, string>
+  readonly routing: RoutingIndex
+  readonly keys: {
+    ended(options: Abortable): Promise<EndedKey[]>
+    onRevoked(id: string, end: () => void): Disposable
+  }
+  readonly links: { wake: () => void }
+  readonly mounts: { resume(): void; [Symbol.asyncDispose](): Promise<void> }
+  readonly overview: { readonly spaceSamples: readonly { atMs: number; usedBytes: number; freeBytes: number }[] }
+}
+
+interface EndedKey {
+  id: string
+  name: string
+  why: 'makerGone' | 'makerDemoted' | 'makerRevoked' | 'exposed'
+  mayBeKept: boolean
 }
 
 type Inherited = Declared & Undocumented & { [Symbol.asyncDispose](): Promise<void> } & AsyncDisposable
@@ -93,7 +107,7 @@ export interface Peer extends Inherited {
   /** The settings in force. */
   readonly settings: Config
   identity(): { peerId: PeerId; addresses: string[] }
-  /** Adds files from memory as one directory with one pin. A path that ends with `/` and has no content is an empty directory. */
+  /** Adds files from memory as one directory with one pin. An entry without content whose path begins or ends with `/` is a directory. */
   addAll(entries: Items<{ path: string; content?: Content }>, options?: AddAllOptions): Promise<Added>
   readonly dag: {
     /** Stores a value as DAG-CBOR, and pins it with everything that its `CID` objects link to. */

@@ -1,12 +1,12 @@
 // What the operations behind Kubo's RPC and the Pinning Service API need from a peer.
 import type { Peer } from '../../api/operations.ts'
+import type { RoutingIndex } from '../../core/routing-index.ts'
 import type { AccessKeys } from '../access-keys/access-keys.ts'
 import type { Config } from '../home/config.ts'
 import type { Online, OnlineDeps } from '../node/online.ts'
 import type { Operations } from '../operations/in-flight.ts'
 import type { PinningDeps } from '../operations/pins.ts'
 import type { Reading } from '../operations/reading.ts'
-import type { RoutingIndex } from '../operations/routing-index.ts'
 
 export interface RpcPeer extends Pick<Peer, 'names' | 'gc' | 'connect' | 'pinList'> {
   readonly settings: Config

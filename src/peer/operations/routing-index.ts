@@ -1,36 +1,16 @@
 // The index behind the Delegated Routing V1 HTTP API: it looks up providers, peer addresses and IPNS records. Each
 // query is an operation with a timeout, and is aborted when the peer stops.
 
-import type { CID } from 'multiformats/cid'
 import { type Abortable, linkedController, withDeadline } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
 import { codeOf } from '../../base/errors.ts'
 import { withoutPeerId } from '../../core/address.ts'
-import type { IpnsRecord } from '../../core/ipns-record.ts'
-import type { PeerId, PeerInfo, Provider } from '../../core/peer.ts'
+import type { PeerId } from '../../core/peer.ts'
+import type { RoutedPeer, RoutingIndex } from '../../core/routing-index.ts'
 import type { HubPort } from '../../network/routing/hub-port.ts'
 import type { Online } from '../node/online.ts'
 import type { Operations } from './in-flight.ts'
 import { operationTimes } from './limits.ts'
-
-export interface RoutedPeer extends PeerInfo {
-  /** libp2p protocols that it is known to speak. */
-  protocols: string[]
-}
-
-export interface RoutingIndex {
-  /** Ends after `operationTimes.routingMs`. `hubs` also queries the hubs; never set it when answering as a hub. */
-  providers(cid: CID, options?: Abortable & { hubs?: boolean }): AsyncIterable<Provider>
-  peer(peer: PeerId, options?: Abortable): Promise<RoutedPeer | undefined>
-  /** The newest valid record of a name; undefined if none is found. */
-  ipns(name: PeerId, options?: Abortable): Promise<IpnsRecord | undefined>
-  /** Publishes a record that another peer has signed. Throws IPNS_INVALID, IPNS_EXPIRED. */
-  publishIpns(name: PeerId, record: Uint8Array, options?: Abortable): Promise<void>
-  /** The tokens that give access to the index in a private network. Undefined if no token is needed. */
-  tokens(): readonly string[] | undefined
-  /** Sets the HTTP port of the index, which is advertised to connected peers. */
-  servedAt(port: number): void
-}
 
 /** `needOnline` throws NO_PEER while the peer is offline. */
 export function routingIndex(
