@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { encode as encodeJson } from '@ipld/dag-json'
 import { blockOfValue } from '../../../src/content/files/unixfs/values.ts'
+import { Block, codecs } from '../../../src/core/block.ts'
 import { invited, link, temporary } from './peers.ts'
 
 test('a record is replicated with what it links to, and paths lead through it', async () => {
@@ -30,6 +32,7 @@ test('a chain of records may be deeper than a directory', async () => {
   await using second = await invited(first)
   const chain = [blockOfValue(null)]
   while (chain.length < 1_100) chain.push(blockOfValue({ previous: chain.at(-1).cid }))
+  while (chain.length < 2_200) chain.push(Block.of(codecs.dagJson, encodeJson({ previous: chain.at(-1).cid })))
   await Array.fromAsync(first.blockstore.putMany(chain))
   const { cid } = await first.dag.put({ previous: chain.at(-1).cid }, { wait: 2 })
   assert.deepEqual(await second.stat(cid, { offline: true }), { cid, type: 'node', size: null, local: true })

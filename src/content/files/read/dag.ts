@@ -159,8 +159,8 @@ function onceEach<Given>({
 }
 
 function below(block: Block, depth: number): Item[] {
-  // dag-cbor links do not count towards the depth limit, because a chain of linked values can be of any length.
-  if (block.cid.code === codecs.dagCbor) return linksOf(block).map((cid) => ({ cid, depth }))
+  // Only dag-pb links count towards the depth limit, because a chain of linked values can be of any length.
+  if (block.cid.code !== codecs.dagPb) return linksOf(block).map((cid) => ({ cid, depth }))
   if (depth > limits.dagDepthMax)
     throw new FilesError('DAG_INVALID', `block ${block.cid} is more than ${limits.dagDepthMax} levels below its root`)
   return linksOf(block).map((cid) => ({ cid, depth: depth + 1 }))
