@@ -153,7 +153,7 @@ export async function openHost(deps: HostDeps, options: HostOptions): Promise<Ho
   await using scope = new Scope()
   scope.defer(() => keyring?.close())
   const datastore = TableDatastore.open({ ...deps, table: deps.datastore })
-  scope.defer(() => datastore.flush())
+  scope.defer(() => datastore.close())
   const signer = new Ed25519Signer(options.identity)
   const created = await createNode({ ...deps, datastore, signer }, { ...options, keyring })
   const { node, gossip, dhts, ownCopy, rendezvous } = created

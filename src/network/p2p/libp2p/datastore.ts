@@ -51,6 +51,7 @@ export class TableDatastore extends BaseDatastore {
   /** The number of DHT provider records per provider. */
   readonly #records = new Map<string, number>()
   #recordsInAll = 0
+  #isClosed = false
 
   private constructor(deps: DatastoreDeps) {
     super()
@@ -131,7 +132,7 @@ export class TableDatastore extends BaseDatastore {
   /** Resolves when everything put so far is durable, or could not be written and is dropped. */
   async flush(): Promise<void> {
     await this.#flushing
-    if (this.#pending.size === 0) return
+    if (this.#pending.size === 0 || this.#isClosed) return
     this.#cancelTimer?.()
     this.#stopWaiting?.()
     this.#cancelTimer = this.#stopWaiting = undefined
@@ -139,6 +140,12 @@ export class TableDatastore extends BaseDatastore {
       this.#flushing = undefined
     })
     await this.#flushing
+  }
+
+  /** Flushes for the last time. libp2p still updates its own addresses a second after it has stopped. */
+  async close(): Promise<void> {
+    await this.flush()
+    this.#isClosed = true
   }
 
   async #write(): Promise<void> {

@@ -132,3 +132,13 @@ test('an idle peer keeps what it learns about peers in memory until it is active
   await clock.settle()
   assert.deepEqual(table.get('/peers/a'), value)
 })
+
+test('closing writes what is pending, and nothing that arrives later', async () => {
+  const { table, clock, datastore } = open()
+  await datastore.put(new Key('/early'), value)
+  await datastore.close()
+  await datastore.put(new Key('/late'), value)
+  await clock.advance(networkTimes.datastoreDelayMs)
+
+  assert.deepEqual(await keysUnder(open(table).datastore, '/'), ['/early'])
+})
