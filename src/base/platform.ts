@@ -95,3 +95,7 @@ export const platform: Platform = platformOf(process.platform)
 export function windowsProgram(name: string): string {
   return `${process.env.SystemRoot ?? 'C:\\Windows'}\\System32\\${name}.exe`
 }
+
+export function isWorkerThread(): boolean {
+  return !process.getBuiltinModule('node:worker_threads').isMainThread
+}

@@ -42,37 +42,7 @@ export const registerNames: Register = (parent) => {
   registerIpns(name)
   registerPolicy(name)
   registerRecover(parent)
-  define(name, {
-    name: 'ls',
-    args: '[prefix]',
-    summary: 'list names that begin with a prefix',
-    flags: [
-      ...staleFlags,
-      partialFlag,
-      ['--after <name>', 'begin after this name, such as the last one of the previous page'],
-      ['--limit <n>', 'list at most this many names'],
-    ],
-    examples: [
-      'potluck name ls',
-      'potluck --json name ls team/',
-      'potluck name ls users/ --after users/kim --limit 100',
-    ],
-    action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
-      const page = { after: flags.after as string | undefined, limit: countFlag('--limit', flags.limit) }
-      let stale = 0
-      for await (const info of peer.names.list(prefix, {
-        r: staleLevel(flags),
-        ...partialOf(flags),
-        ...page,
-        signal,
-      })) {
-        if (info.stale) stale++
-        await output.result(info, line(info))
-      }
-      if (stale > 0)
-        output.say(`${stale} of these values may be stale: they were read without a majority, and names may be missing`)
-    }),
-  })
+  registerList(name)
   define(name, {
     name: 'rm',
     args: '<name>',
@@ -118,6 +88,37 @@ export const registerNames: Register = (parent) => {
         await output.result(past, `${past.at}  ${past.value ?? '(removed)'}  by ${past.author}`)
       }
       if (found === 0) output.say(`no earlier value of '${given}' is known`)
+    }),
+  })
+}
+
+const registerList: Register = (name) => {
+  define(name, {
+    name: 'ls',
+    args: '[prefix]',
+    summary: 'list names that begin with a prefix',
+    flags: [
+      ...staleFlags,
+      partialFlag,
+      ['--after <name>', 'begin after this name, such as the last one of the previous page'],
+      ['--limit <n>', 'list at most this many names'],
+    ],
+    examples: [
+      'potluck name ls',
+      'potluck --json name ls team/',
+      'potluck name ls users/ --after users/kim --limit 100',
+    ],
+    action: onPeer(async ({ peer, output, signal }, [prefix = ''], flags) => {
+      const page = { after: flags.after as string | undefined, limit: countFlag('--limit', flags.limit) }
+      const options = { r: staleLevel(flags), ...partialOf(flags), ...page, signal }
+
+      let stale = 0
+      for await (const info of peer.names.list(prefix, options)) {
+        if (info.stale) stale++
+        await output.result(info, line(info))
+      }
+      if (stale > 0)
+        output.say(`${stale} of these values may be stale: they were read without a majority, and names may be missing`)
     }),
   })
 }

@@ -1,6 +1,7 @@
 // `potluck get`, `cat`, `ls`, `stat` and `find`: read content from the store or from other peers, and find its
 // providers.
 import { resolve } from 'node:path'
+import type { Got } from '../../api/content.ts'
 import { lastName } from '../../core/ref.ts'
 import { formatSize, formatTime, parseSize } from '../../core/units.ts'
 import { NodeError } from '../../peer/home/errors.ts'
@@ -74,21 +75,23 @@ const registerGet: Register = (parent) =>
           if (signal.aborted && process.stderr.isTTY)
             output.say('the data fetched so far is kept; run the same command to resume')
         })
-      const sources = Object.keys(got.sources).length
-      const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
-      const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
-      const from =
-        sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
-      const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
-      await output.result(
-        got,
-        `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`,
-      )
+      await output.result(got, gotText(got))
       if (got.removed)
         output.say(`${got.removed} ${got.removed === 1 ? 'file' : 'files'} removed that the source no longer has`)
       if (got.foreign?.length) output.say(foreignText(got.foreign))
     },
   })
+
+function gotText(got: Got): string {
+  const sources = Object.keys(got.sources).length
+  const received = Object.values(got.sources).reduce((sum, bytes) => sum + bytes, 0)
+  const part = received < got.size / 2 ? `${formatSize(received)} of it ` : ''
+  const from =
+    sources === 0 ? 'already stored on this machine' : `${part}from ${sources} ${sources === 1 ? 'peer' : 'peers'}`
+  const rate = got.seconds > 0 ? `, ${formatSize(got.size / got.seconds)}/s` : ''
+
+  return `${got.path}  ${formatSize(got.size)} in ${formatTime(got.seconds * 1000)}${rate}, ${from}`
+}
 
 function foreignText(foreign: readonly string[]): string {
   const shown = foreign.slice(0, 5).map((path) => `\n  ${oneLine(path)}`)

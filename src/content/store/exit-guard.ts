@@ -3,6 +3,7 @@
 // cancelled, so where `execve` and /bin/sh exist, the process replaces itself with a shell that exits with the same
 // code. For the catalog that is a crash, which loses nothing that was acknowledged.
 import { existsSync } from 'node:fs'
+import { isWorkerThread } from '../../base/platform.ts'
 import type { Transactions } from './commit-queue.ts'
 
 const shell = '/bin/sh'
@@ -14,7 +15,7 @@ function onUncaught(error: unknown): void {
 }
 
 function onExit(code: number): void {
-  if (!process.execve || !process.getBuiltinModule('node:worker_threads').isMainThread || !existsSync(shell)) return
+  if (!process.execve || isWorkerThread() || !existsSync(shell)) return
   const listeners = process.listeners('exit')
   try {
     for (const later of listeners.slice(listeners.indexOf(onExit) + 1)) later.call(process, code)

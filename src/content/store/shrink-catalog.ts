@@ -39,14 +39,15 @@ export function isWorthShrinking(sizes: { fileBytes: number; usedBytes: number; 
 export async function shrinkCatalog(deps: ShrinkDeps, home: string): Promise<BigIntStats | undefined> {
   const directory = join(home, 'catalog')
   const draft = join(directory, 'shrinking')
-  const isPresent = (path: string) => lstat(path, { bigint: true }).catch(() => undefined)
+  // If a path cannot be examined, opening the store reports why.
+  const statsOf = (path: string) => lstat(path, { bigint: true }).catch(() => undefined)
   const onFailure = logged(deps.log, 'shrink the catalog')
   const removeDraft = () => rm(draft, { recursive: true, force: true }).catch(onFailure)
 
   // Skip this start after an attempt that did not end. Reading a damaged page may have killed the process.
-  if (await isPresent(draft)) return void (await removeDraft())
+  if (await statsOf(draft)) return void (await removeDraft())
 
-  const old = await isPresent(join(directory, 'data.mdb'))
+  const old = await statsOf(join(directory, 'data.mdb'))
   if (!old?.isFile() || old.size < storeLimits.shrinkBytesMin) return undefined
 
   const isReplaced = await replaceWithCopy(deps, { directory, draft, old }).catch(onFailure)

@@ -4,11 +4,11 @@
 
 import fs, { readFile, rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { isMainThread } from 'node:worker_threads'
 import * as commands from '../../advice/commands.ts'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import { type Clock, sleep } from '../../base/clock.ts'
 import { codeOf, sentenceOf } from '../../base/errors.ts'
+import { isWorkerThread } from '../../base/platform.ts'
 import type { Random } from '../../base/random.ts'
 import { sharingRetry } from '../../base/sharing-retry.ts'
 import { NodeError } from './errors.ts'
@@ -47,7 +47,7 @@ export async function lockHome(
       ...(await thisProcess()),
       site: await siteOf(home),
       ...(stopPulse && { pulse }),
-      ...(!isMainThread && { isThread: true }),
+      ...(isWorkerThread() && { isThread: true }),
       doing: options.doing,
     }
     await writeFile(home.at(draft), JSON.stringify(own), { mode: 0o600 })

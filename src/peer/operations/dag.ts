@@ -19,7 +19,7 @@ import {
   waitForCopies,
 } from './pins.ts'
 import type { KeyOptions, Reading } from './reading.ts'
-import type { Replacements } from './replace/replacements.ts'
+import type { PinReplacements } from './replace/replacements.ts'
 import { refuseOnStorage } from './role-guard.ts'
 import { requireWithin, withFetchLimit } from './size-limit.ts'
 import type { UnpinnedBlocks } from './unpinned-blocks.ts'
@@ -29,7 +29,7 @@ interface DagDeps extends Pick<OnlineDeps, 'readable'> {
   reading: Reading
   needOnline: () => Online
   pinning: () => PinningDeps
-  replacements: Replacements
+  replacements: PinReplacements
   unpinned: UnpinnedBlocks
 }
 

@@ -84,7 +84,7 @@ import { pinRef } from './pin-ref.ts'
 import { listPins, type PinningDeps, pinContent, pinStatus } from './pins.ts'
 import { previewChange } from './preview.ts'
 import { type KeyOptions, Reading } from './reading.ts'
-import { Replacements } from './replace/replacements.ts'
+import { PinReplacements } from './replace/replacements.ts'
 import { guardOperations } from './role-guard.ts'
 import { routingIndex } from './routing-index.ts'
 import { inviteFriend, previewFriend } from './setup/friend.ts'
@@ -109,7 +109,7 @@ export class LocalPeer implements Peer {
   readonly names: PeerNames
   readonly dag: Dag
   readonly unpinned: UnpinnedBlocks
-  readonly #replacements: Replacements
+  readonly #replacements: PinReplacements
   readonly folders: PeerFolders
   readonly kits: Peer['kits']
   readonly keys: AccessKeys
@@ -160,10 +160,10 @@ export class LocalPeer implements Peer {
     const settings = { config: () => this.#config, online: () => this.#online }
     const ofMounts = { ...parts, ...settings, reading: this.reading, onNews: () => this.#monitor.folderChanged() }
     this.names = peerNames({ ...parts, follow: this.follow, needOnline: () => this.#needOnline().components })
+    const ofPins = { ...parts, reading: this.reading, pinning: () => this.#pinning, online: () => this.#online }
     this.unpinned = new UnpinnedBlocks({ ...parts, capacity: () => this.#config.capacity })
-    this.#replacements = new Replacements({ ...parts, pinning: () => this.#pinning })
-    const stores = { unpinned: this.unpinned, replacements: this.#replacements }
-    this.dag = new Dag({ ...parts, ...stores, reading: this.reading, pinning: () => this.#pinning })
+    this.#replacements = new PinReplacements(ofPins)
+    this.dag = new Dag({ ...ofPins, unpinned: this.unpinned, replacements: this.#replacements })
     this.mounts = new Mounts(ofMounts)
     this.thumbnails = new Thumbnails({ ...deps, reading: this.reading })
     const uploading = () => ({ served: this.served, uploads: this.uploads })
@@ -199,9 +199,8 @@ export class LocalPeer implements Peer {
     this.service = peerService(parts)
     this.setup = peerSetup(this, parts)
     this.disks = peerDisks({ ...parts, followDisks: () => this.#lifecycle.followDisks() })
-    const trash = { pinning: () => this.#pinning, online: () => this.#online }
-    this.#trash = peerTrash({ ...trash, operations: this.#operations, reading: this.reading })
-    this.wait = peerWait({ ...parts, ...settings, ...trash, findings })
+    this.#trash = peerTrash(ofPins)
+    this.wait = peerWait({ ...ofPins, ...settings, findings })
     this.#startedMs = deps.clock.monotonicMs()
     this.page = new PageLinks(deps)
     this.#live = new Live(deps, pollersOf(this, deps.clock, settings.online))

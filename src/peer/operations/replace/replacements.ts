@@ -37,7 +37,7 @@ interface ReplaceOptions extends PinRequestOptions, KeyOptions, Abortable {
 
 type Pinned = { cid: string; note?: string | undefined }
 
-export class Replacements extends WakeableWorker {
+export class PinReplacements extends WakeableWorker {
   readonly name = 'replaced pins'
   readonly #deps: ReplacementsDeps
   readonly #pending: PendingReplacements
