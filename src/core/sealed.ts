@@ -46,7 +46,7 @@ export class FolderKey {
   }
 
   labelOf(digest: Uint8Array): Uint8Array {
-    const wrapping = createCipheriv('id-aes256-wrap', this.#labelKey, wrapValue)
+    const wrapping = createCipheriv('aes256-wrap', this.#labelKey, wrapValue)
     return Buffer.concat([this.#head, wrapping.update(digest), wrapping.final()])
   }
 
@@ -54,7 +54,7 @@ export class FolderKey {
   digestIn(sealed: Uint8Array): Uint8Array | undefined {
     if (keyIdIn(sealed) !== this.id) return undefined
     try {
-      const unwrapping = createDecipheriv('id-aes256-wrap', this.#labelKey, wrapValue)
+      const unwrapping = createDecipheriv('aes256-wrap', this.#labelKey, wrapValue)
       const digest = unwrapping.update(sealed.subarray(this.#head.byteLength, labelBytes))
       return digest.byteLength === digestBytes ? digest : undefined
     } catch {

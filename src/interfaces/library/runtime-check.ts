@@ -1,5 +1,5 @@
-// Throws a one-line error if Node.js is too old. All static imports of src/index.ts are parsed before this runs, so
-// they must not use newer syntax such as `using`; the rest of the library is loaded later.
+// Throws a one-line error if Node.js is too old, and adapts Deno. All static imports of src/index.ts are parsed before
+// this runs, so they must not use newer syntax such as `using`; the rest of the library is loaded later.
 const running = process.versions.node
 
 if (Number.parseInt(running, 10) < 24) {
@@ -7,5 +7,10 @@ if (Number.parseInt(running, 10) < 24) {
   error.stack = `Error: ${error.message}`
   throw error
 }
+
+// libp2p's locks open a BroadcastChannel, and unref it if they can. Deno's global class lacks that method, so the process
+// would never end. The subclass in its worker_threads has it.
+if (!('unref' in BroadcastChannel.prototype))
+  Object.assign(globalThis, { BroadcastChannel: process.getBuiltinModule('node:worker_threads').BroadcastChannel })
 
 export {}

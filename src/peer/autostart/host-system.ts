@@ -3,7 +3,6 @@
 import { execFile, spawn } from 'node:child_process'
 import { existsSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { isSea } from 'node:sea'
 import { fileURLToPath } from 'node:url'
 import { sentenceOf } from '../../base/errors.ts'
 import { platform } from '../../base/platform.ts'
@@ -38,7 +37,8 @@ export const hostSystem: HostSystem = {
     return serviceCommand({
       execPath: process.execPath,
       script: realPath(typed) === realPath(launcher) ? typed : launcher,
-      isSingleExecutable: isSea(),
+      // Bun and Deno lack this module.
+      isSingleExecutable: process.getBuiltinModule('node:sea')?.isSea() === true,
       searchPath: process.env.PATH ?? '',
       realPath,
     })

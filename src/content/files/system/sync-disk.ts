@@ -33,6 +33,8 @@ export async function syncDisk(folder: string, disk: number): Promise<boolean> {
 class Shell {
   isOpen = true
   readonly #child = spawn('sh', ['-c', script], { cwd: '/', stdio: ['pipe', 'pipe', 'ignore'] })
+  /** A pipe is a socket. Deno lacks `process.ref`, which would spare this cast. */
+  readonly #output = this.#child.stdout as unknown as { ref(): void; unref(): void }
   readonly #waiting: ((isDone: boolean) => void)[] = []
   #cancelEnd = () => {}
 
@@ -46,7 +48,7 @@ class Shell {
 
   sync(folder: string): Promise<boolean> {
     this.#cancelEnd()
-    process.ref(this.#child.stdout)
+    this.#output.ref()
     this.#child.stdin.write(`${folder}\n`)
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
@@ -54,7 +56,7 @@ class Shell {
   #onOutput(letters: string): void {
     for (const letter of letters) this.#waiting.shift()?.(letter === 'y')
     if (this.#waiting.length > 0) return
-    process.unref(this.#child.stdout)
+    this.#output.unref()
     this.#cancelEnd = systemClock.timer(fileIoTimes.fileThreadMs, () => this.#end())
   }
 
