@@ -243,8 +243,8 @@ export interface Channel {
   /** From now on only `close` ends our side cleanly. For protocols in which the end of the stream is the end of the message. */
   resetUnlessClosed?(): void
   /**
-   * From now on writes wait for the other side's reader without a deadline, and little is buffered while this side's
-   * reader is slow. For applications, whose readers may pause for any time.
+   * From now on writes wait for the other side's reader without a deadline, and slow readers on this side share a
+   * budget for unread data. For applications, whose readers may pause for any time.
    */
   followReader?(): void
   /** Drops the stream; pending reads and writes reject with the reason. */

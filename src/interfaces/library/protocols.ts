@@ -169,5 +169,5 @@ function streamOf(online: Online, channel: Channel): ProtocolStream {
       }),
     close: () => channel.close(),
   })
-  return { peerId: channel.peer, readable: new ReadableStream(source, { highWaterMark: 0 }), writable }
+  return { peerId: channel.peer, readable: new ReadableStream(source, { highWaterMark: 0 }), writable, abort: drop }
 }

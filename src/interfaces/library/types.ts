@@ -39,6 +39,8 @@ export interface ProtocolStream {
   readable: ReadableStream<Bytes>
   /** Close it when everything is written; abort it to reset both directions. */
   writable: WritableStream<Uint8Array | string>
+  /** Resets both directions, also while a pipe has locked `writable`. */
+  abort(reason?: unknown): void
 }
 
 type BlockBytes = Uint8Array | Items<Uint8Array>

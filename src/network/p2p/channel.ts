@@ -6,7 +6,7 @@
 //
 // The stream is aborted if the remote reader stalls. Progress is visible only between two parts of a write, so parts
 // start small and grow while they drain quickly. Applications' streams have no such deadline (`followReader`).
-import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
+import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Abortable, abortable } from '../../base/abort.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -29,6 +29,14 @@ const partBytes = { first: 64 * 1024, least: limits.stallBytes, most: 2 * 1024 *
 const quicklyMs = 1_000
 
 const channels = new WeakMap<Stream, StreamChannel>()
+const followersOf = new WeakMap<Connection | Stream, Set<StreamChannel>>()
+
+interface ChannelOptions {
+  clock: Clock
+  /** Streams that follow their readers share a budget with the others of this connection. */
+  connection?: Connection
+  unreadMost?: number
+}
 
 /** The number of received but unread bytes in a stream's channel; 0 if it has no channel. */
 export function unreadBytesOf(stream: Stream): number {
@@ -39,6 +47,7 @@ export class StreamChannel implements Channel {
   readonly peer: PeerId
   readonly copies = true
   readonly #stream: Stream
+  readonly #connection: Connection | undefined
   readonly #clock: Clock
   readonly #unreadMost: number
   readonly #gone = new AbortController()
@@ -54,20 +63,21 @@ export class StreamChannel implements Channel {
   #lastWrite: Promise<void> = Promise.resolve()
   #writesWaiting = 0
   #isClosing = false
-  /** After `followReader`: the limit of the unread bytes and those in flight together. */
-  #windowBytes: number | undefined
-  #bytesSinceChange = 0
+  /** After `followReader`: the open channels of this connection that follow their readers. */
+  #followers: Set<StreamChannel> | undefined
+  #receivedBytes = 0
 
   /** Attaches to the stream synchronously, so that no bytes are lost, whether they arrived earlier or arrive later. */
   constructor(
     stream: Stream,
     peer: PeerId,
-    { clock, unreadMost = networkLimits.channelReadBytesMax }: { clock: Clock; unreadMost?: number },
+    { clock, connection, unreadMost = networkLimits.channelReadBytesMax }: ChannelOptions,
   ) {
     this.peer = peer
     this.#stream = stream
     this.#clock = clock
     this.#unreadMost = unreadMost
+    this.#connection = connection
     channels.set(stream, this)
     this.#ended = stream.remoteWriteStatus === 'closed' && stream.status === 'open'
     stream.addEventListener('message', this.#onMessage)
@@ -99,8 +109,6 @@ export class StreamChannel implements Channel {
 
   async read({ signal }: Abortable = {}): Promise<Uint8Array[] | undefined> {
     signal?.throwIfAborted()
-    this.#adaptWindow()
-
     for (;;) {
       if (this.#unread.length === 0) this.#resume()
       if (this.#unread.length > 0) return this.#takeUnread()
@@ -130,8 +138,11 @@ export class StreamChannel implements Channel {
   }
 
   followReader(): void {
-    this.#windowBytes = networkLimits.slowReaderWindowBytes
-    this.#grantWindow()
+    const owner = this.#connection ?? this.#stream
+    this.#followers = followersOf.get(owner) ?? new Set()
+    followersOf.set(owner, this.#followers)
+
+    if (this.#stream.status === 'open') this.#followers.add(this)
   }
 
   abort(reason: Error): void {
@@ -171,7 +182,7 @@ export class StreamChannel implements Channel {
         watch()
       })
     }
-    if (this.#windowBytes === undefined) watch()
+    if (!this.#followers) watch()
     try {
       while (this.#stream.writableNeedsDrain) await this.#drained(signal)
     } finally {
@@ -248,25 +259,18 @@ export class StreamChannel implements Channel {
     return taken
   }
 
-  /** Doubles the window for a reader that has to wait for data, and halves it for one that finds it full. */
-  #adaptWindow(): void {
-    if (this.#windowBytes === undefined) return
-
-    const { slowReaderWindowBytes, streamWindowBytes } = networkLimits
-    const isFull = this.#unreadBytes > this.#windowBytes - networkLimits.streamUpdateBytesMin
-    const hasFlowed = this.#unreadBytes === 0 && this.#bytesSinceChange >= this.#windowBytes
-    if (!isFull && !hasFlowed) return
-
-    const wantedBytes = isFull ? this.#windowBytes / 2 : this.#windowBytes * 2
-    this.#windowBytes = Math.max(slowReaderWindowBytes, Math.min(wantedBytes, streamWindowBytes))
-    this.#bytesSinceChange = 0
-  }
-
   #grantWindow(): void {
-    if (this.#windowBytes === undefined || this.#ended) return
+    if (!this.#followers || this.#ended) return
 
+    const waitingBytes = (channel: StreamChannel): number => channel.#unreadBytes + channel.#stream.readBufferLength
+    const windowBytes = windowOf({
+      streams: this.#followers.size,
+      allUnreadBytes: this.#followers.values().reduce((sum, channel) => sum + waitingBytes(channel), 0),
+      unreadBytes: waitingBytes(this),
+      receivedBytes: this.#receivedBytes,
+    })
     try {
-      setWindow(this.#stream, Math.max(0, this.#windowBytes - this.#unreadBytes))
+      setWindow(this.#stream, windowBytes)
     } catch {
       // The update cannot be sent because the connection is closing, which the next read reports.
     }
@@ -290,7 +294,7 @@ export class StreamChannel implements Channel {
     if (data instanceof Uint8Array) this.#unread.push(data)
     else for (const piece of data) this.#unread.push(piece)
     this.#unreadBytes += data.byteLength
-    this.#bytesSinceChange += data.byteLength
+    this.#receivedBytes += data.byteLength
     this.#grantWindow()
     if (this.#unreadBytes > this.#unreadMost) queueMicrotask(this.#pauseIfFull)
     this.#onArrival?.()
@@ -302,6 +306,7 @@ export class StreamChannel implements Channel {
   }
 
   #onClose = ({ error }: StreamCloseEvent) => {
+    this.#followers?.delete(this)
     if (error) this.#break(error instanceof NetError ? error : broken(error))
     else if (!this.#ended) this.#break(connectionLost())
     else this.#onArrival?.()
@@ -312,6 +317,19 @@ export class StreamChannel implements Channel {
     this.#gone.abort(this.#broken)
     this.#onArrival?.()
   }
+}
+
+/**
+ * The window of an application's stream. Those of one connection share a budget for unread data, because a connection
+ * with too much of it is no longer read at all (libp2p/backpressure.ts). Each always gets enough to make progress.
+ */
+function windowOf(load: Record<'streams' | 'allUnreadBytes' | 'unreadBytes' | 'receivedBytes', number>): number {
+  const { applicationUnreadBytesMax, applicationWindowBytesMin, streamWindowBytes } = networkLimits
+  const shareBytes = Math.floor((applicationUnreadBytesMax - load.allUnreadBytes) / Math.max(1, load.streams))
+  // A window cannot be taken back, so a stream gets a large one only once it has carried that much.
+  const wantedBytes = Math.min(streamWindowBytes, 2 * load.receivedBytes)
+
+  return Math.max(0, applicationWindowBytesMin - load.unreadBytes, Math.min(shareBytes, wantedBytes))
 }
 
 function notTaken(): CoreError {

@@ -14,8 +14,10 @@ export const networkLimits = {
   streamWindowBytes: 4 * MiB,
   /** The smallest window update that is sent. A stream's window is at least 256 KiB. */
   streamUpdateBytesMin: 16 * KiB,
-  /** The window of an application's stream whose reader is slow. It is the initial window of yamux. */
-  slowReaderWindowBytes: 256 * KiB,
+  /** What applications' streams on one connection may have unread together: well below where the connection pauses. */
+  applicationUnreadBytesMax: 16 * MiB,
+  /** What each of them may have unread beyond that. It is the initial window of yamux. */
+  applicationWindowBytesMin: 256 * KiB,
   /** Bytes that a stream may have unread before it is paused. */
   channelReadBytesMax: 2 * MiB,
   /** Unread bytes at which an inbound stream is paused. Lower, because requests are small. */

@@ -175,6 +175,7 @@ export class Libp2pNetwork implements Network {
       (stream, connection) => {
         const channel = new StreamChannel(stream, remotePeerOf(connection), {
           clock: this.#clock,
+          connection,
           unreadMost: networkLimits.servedUnreadBytesMax,
         })
         void this.#serve(channel, handler)
@@ -250,7 +251,7 @@ export class Libp2pNetwork implements Network {
           connection.newStream(protocols, { ...how, signal, maxOutboundStreams: networkLimits.streamsOutMax }),
         options,
       )
-      const channel = new StreamChannel(stream, peer, { clock: this.#clock })
+      const channel = new StreamChannel(stream, peer, { clock: this.#clock, connection })
       stream.addEventListener('message', () => this.#useful.add(connection), { once: true })
       return channel
     } catch (error) {

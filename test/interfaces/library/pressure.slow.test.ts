@@ -73,8 +73,8 @@ test("a stalled subscriber holds up neither the others nor potluck's own message
   assert.equal(await hostOf(sender).broadcast.publish('potluck/test', Uint8Array.of(7)), 1)
 
   for (const stream of paused) stream.resume()
+  await until("potluck's own message arrives", () => own.includes(7))
   await arrives(sender, 'frames', missed, 200)
-  assert.deepEqual(own, [7])
 })
 
 test('a gossip stream that either side resets is opened again', async (t) => {
@@ -125,4 +125,29 @@ test('paused readers keep their streams, and block no other stream of the connec
   await Promise.all(writes)
   await until('all is read', () => sizes.length === 16)
   assert.deepEqual(new Set(sizes), new Set([5 * MiB]))
+})
+
+test('a client may write megabytes to an echo before it reads', async () => {
+  await using client = await temporary()
+  await using server = await invited(client)
+  server.protocols.handle('/echo/1', ({ readable, writable }) => readable.pipeTo(writable))
+
+  const { readable, writable } = await client.protocols.dial(idOf(server), '/echo/1')
+  await ReadableStream.from([new Uint8Array(3 * MiB)]).pipeTo(writable)
+  assert.equal((await buffer(readable)).byteLength, 3 * MiB)
+})
+
+test('abort ends a pipe whose reader never reads', async () => {
+  await using writer = await temporary()
+  await using reader = await invited(writer)
+  const accepted = Promise.withResolvers()
+  reader.protocols.handle('/film/1', accepted.resolve)
+
+  const stream = await writer.protocols.dial(idOf(reader), '/film/1')
+  const piping = ReadableStream.from([new Uint8Array(20 * MiB)]).pipeTo(stream.writable)
+  const { readable } = await accepted.promise
+  stream.abort()
+
+  await assert.rejects(piping, { code: 'STREAM_BROKEN' })
+  await assert.rejects(buffer(readable), { code: 'STREAM_BROKEN' })
 })

@@ -38,9 +38,16 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
     )
   }
 
+  const reopenAfter = (peer: PeerId, delayMs: number): void => {
+    if (isStopped || waiting.has(peer.toString()) || node.getConnections(peer).length === 0) return
+
+    const cancel = clock.timer(delayMs, () => reopen(peer))
+    waiting.set(peer.toString(), cancel)
+  }
+
   const onLost = (peer: PeerId): void => {
     const connection = bestConnection(peer)
-    if (isStopped || !connection || waiting.has(peer.toString())) return
+    if (!connection || waiting.has(peer.toString())) return
 
     const atMs = clock.monotonicMs()
     const last = losses.get(connection)
@@ -48,11 +55,11 @@ export function reopenGossipStreams({ node, gossip, identify, clock, log }: Goss
     const count = isRepeated ? last.count + 1 : 1
     losses.set(connection, { count, atMs })
 
-    const cancel = clock.timer(backOffMs(count, networkTimes.gossipReopen), () => reopen(peer))
-    waiting.set(peer.toString(), cancel)
+    reopenAfter(peer, backOffMs(count, networkTimes.gossipReopen))
   }
 
-  const onClose = ({ detail }: CustomEvent<Connection>): void => onLost(detail.remotePeer)
+  const onClose = ({ detail }: CustomEvent<Connection>): void =>
+    reopenAfter(detail.remotePeer, networkTimes.gossipReopen.firstMs)
   node.addEventListener('connection:close', onClose)
   onGossipStreamLost(gossip, onLost)
 

@@ -42,9 +42,7 @@ export class SendQueues {
         const sent = await this.#sending.run(sendIfReady)
         if (sent) return sent.result
 
-        const { full, isAnyReady } = this.#queuesOf(topic)
-        const patienceMs = isAnyReady ? networkTimes.slowSubscriberMs : times.stallMs
-        await Promise.all(full.map((stream) => this.#drainOrGiveUp(stream, patienceMs)))
+        await Promise.all(this.#queuesOf(topic).full.map((stream) => this.#drainOrGiveUp(stream, topic)))
       }
     })
     return abortable(sending, signal)
@@ -61,7 +59,7 @@ export class SendQueues {
   }
 
   /** Requires half of the queue to drain, so that a peer cannot set the pace by taking a few bytes at a time. */
-  async #drainOrGiveUp(stream: Stream, patienceMs: number): Promise<void> {
+  async #drainOrGiveUp(stream: Stream, topic: string): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const check = (): void => {
       if (stream.writeBufferLength <= networkLimits.topicQueueBytesPaced / 2) resolve(true)
@@ -70,9 +68,17 @@ export class SendQueues {
     const onDrain = (): void => queueMicrotask(check)
     const giveUp = (): void => resolve(false)
 
+    // A burst fills all queues at once, so whether another subscriber is kept waiting shows only later.
+    let waitedMs = 0
+    const review = (): void => {
+      waitedMs += networkTimes.slowSubscriberMs
+      if (waitedMs >= times.stallMs || this.#queuesOf(topic).isAnyReady) giveUp()
+      else cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
+    }
+    let cancel = this.#clock.timer(networkTimes.slowSubscriberMs, review)
+
     stream.addEventListener('drain', onDrain)
     stream.addEventListener('close', giveUp)
-    const cancel = this.#clock.timer(patienceMs, giveUp)
     if (!(await promise)) this.#lagging.add(stream)
 
     cancel()
