@@ -86,16 +86,19 @@ export const registerAdd: Register = (parent) =>
         // Scripts match piped CIDs to paths by position, so print a bare CID only while no earlier path has failed.
         await output.result(document, text, follows ? added.cid : undefined)
         if (added.note) output.say(added.note)
-        if (before !== null && before !== added.cid && before !== pinOptions.replaces && isCid(before))
-          output.say(
-            `${name} previously pointed to ${before}, which is still stored; '${commands.pinRm(before)}' unpins it`,
-          )
+        if (before !== null && before !== added.cid && isCid(before))
+          output.say(`${name} previously pointed to ${before}, ${fateOf(before, pinOptions.replaces)}`)
         if (name !== undefined && !pin) output.say(contentAdvice.pinNamed(added.cid))
         for (const what of leftOut(added, path)) output.say(what)
       }
       if (misnamed > 0) throw new NodeError('ADD_INCOMPLETE', incomplete(misnamed))
     },
   })
+
+function fateOf(cid: string, replaced: string | undefined): string {
+  if (cid === replaced) return 'which this name no longer keeps from being replaced'
+  return `which is still stored; '${commands.pinRm(cid)}' unpins it`
+}
 
 /** The value of a name; null if it has none, or if its owners are out of reach. Adding works offline. */
 async function valueIfKnown(peer: Pick<Peer, 'names'>, name: string, signal: AbortSignal): Promise<string | null> {

@@ -24,12 +24,8 @@ interface ShrinkDeps {
 type Tree = Record<'pageSize' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages', number>
 
 /** Requires a third of the file to be unused, so that the copying stays in proportion to what was deleted. Pure. */
-export function isWorthShrinking(sizes: { fileBytes: number; usedBytes: number; freeBytes: number }): boolean {
-  const { fileBytes, usedBytes, freeBytes } = sizes
-  const unusedBytes = fileBytes - usedBytes
-  const hasRoom = freeBytes >= usedBytes + storeLimits.shrinkSpareBytes
-
-  return hasRoom && unusedBytes >= Math.max(storeLimits.shrinkBytesMin, usedBytes / 2)
+export function isWorthShrinking({ fileBytes, usedBytes }: { fileBytes: number; usedBytes: number }): boolean {
+  return fileBytes - usedBytes >= Math.max(storeLimits.shrinkBytesMin, usedBytes / 2)
 }
 
 /**
@@ -70,9 +66,16 @@ async function replaceWithCopy(
   const isCopied = await withCatalog(directory, async (catalog) => {
     const fileBytes = Number(old.size)
     const usedBytes = [catalog, ...tablesOf(catalog).values()].reduce((sum, table) => sum + bytesOf(table), 0)
-    if (!isWorthShrinking({ fileBytes, usedBytes, freeBytes: (await deps.space()).freeBytes })) return false
+    if (!isWorthShrinking({ fileBytes, usedBytes })) return false
 
-    deps.log.info(`shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`)
+    const shrinking = `shrinking the catalog from ${formatSize(fileBytes)} to ${formatSize(usedBytes)}`
+    const neededBytes = usedBytes + storeLimits.shrinkSpareBytes
+    if ((await deps.space()).freeBytes < neededBytes) {
+      deps.log.info(`${shrinking} needs ${formatSize(neededBytes)} of free space, and waits for a later start`)
+      return false
+    }
+
+    deps.log.info(shrinking)
     await mkdir(draft, { mode: 0o700 })
     await catalog.backup(draft, true)
 

@@ -89,8 +89,7 @@ test('a full disk, a failure or an interrupted attempt leaves the old catalog, a
   }))
 
 test('a catalog that is mostly in use is not copied', () => {
-  const isWorth = (fileMiB, usedMiB) =>
-    isWorthShrinking({ fileBytes: fileMiB * MiB, usedBytes: usedMiB * MiB, freeBytes: 2 ** 40 })
+  const isWorth = (fileMiB, usedMiB) => isWorthShrinking({ fileBytes: fileMiB * MiB, usedBytes: usedMiB * MiB })
 
   assert.deepEqual(
     [isWorth(17, 1), isWorth(16, 1), isWorth(1_500, 1_000), isWorth(1_499, 1_000)],

@@ -117,7 +117,8 @@ test('replacing a pin with itself, or one that does not exist, changes nothing',
   const unpinned = await call(peer.add(contentOf('other'), { onlyHash: true }))
 
   await call(peer.pinAdd(file.cid, { replaces: file.cid }))
-  await call(peer.add(contentOf('text'), { replaces: unpinned.cid }))
+  const { note } = await call(peer.add(contentOf('text'), { replaces: unpinned.cid }))
+  assert.match(note, /^nothing was replaced/)
   for (const options of [{ replaces: 'feed' }, { replaces: `${file.cid}/a` }, { replaces: file.cid, pin: false }])
     await assert.rejects(call(peer.add(contentOf('new'), options)), { code: 'REQUEST_INVALID' })
 

@@ -69,7 +69,8 @@ export class PinReplacements extends WakeableWorker {
     const result = await pin(inherits ? { ...options, copies } : options)
 
     const successor = CID.parse(result.cid)
-    if (requests.length === 0 || successor.toV1().equals(old.toV1())) return result
+    if (successor.toV1().equals(old.toV1())) return result
+    if (requests.length === 0) return withNote(result, `nothing was replaced, because ${old} is not pinned`)
 
     // The blocks of an offloaded pin may be gone from here. The old pin then goes to the trash.
     const isContained =
@@ -80,12 +81,11 @@ export class PinReplacements extends WakeableWorker {
       options.copies ?? Math.max(copies, this.#deps.pinning().copies),
       { signal },
     )
-    if (obstacle === undefined) return result
+    if (obstacle !== undefined) await this.#pending.add(replacement)
+    if (this.#pending.size > 0) this.wake()
 
-    await this.#pending.add(replacement)
-    this.wake()
-    const note = `${old} stays pinned for now, and is removed later: ${obstacle}`
-    return { ...result, note: result.note === undefined ? note : `${result.note}; ${note}` }
+    if (obstacle === undefined) return result
+    return withNote(result, `${old} stays pinned for now, and is removed later: ${obstacle}`)
   }
 
   /** Tries again when a member returns or joins, which may make the awaited copies. The result stops that. */
@@ -197,4 +197,8 @@ export class PinReplacements extends WakeableWorker {
 function obstacleOf(error: unknown, signal: AbortSignal | undefined): string {
   signal?.throwIfAborted()
   return sentenceOf(error)
+}
+
+function withNote<Result extends Pinned>(result: Result, note: string): Result {
+  return { ...result, note: result.note === undefined ? note : `${result.note}; ${note}` }
 }
