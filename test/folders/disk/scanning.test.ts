@@ -71,6 +71,48 @@ test('a deleted file does not return when its disk goes away just as it is to be
   assert.deepEqual([isArmed, Object.keys(world.inState), Object.keys(world.onDisk)], [false, ['kept'], ['kept']])
 })
 
+for (const isDeleted of [true, false])
+  test(`a disk that is away only while a file is examined ${isDeleted ? 'revives' : 'deletes'} nothing`, async (context) => {
+    const world = await World.open()
+    for (const path of ['kept', 'file']) world.save(path, path)
+    let isArmed = false
+    const process = world.files.process.bind(world.files)
+    world.files.process = (gate) => {
+      const files = process(gate)
+      const statAll = (paths: string[]) => {
+        if (!isArmed || !paths.includes(`${root}/file`)) return files.statAll(paths)
+        isArmed = false
+        const mount = world.files.unmount(root)
+        return files.statAll(paths).finally(mount)
+      }
+      return { ...files, statAll }
+    }
+    await world.start()
+    context.after(() => world.kill())
+    await world.rest()
+
+    const shared = []
+    const edit = world.state.edit.bind(world.state)
+    world.state.edit = (edits, ...rest) => {
+      shared.push(...edits)
+      return edit(edits, ...rest)
+    }
+    isArmed = true
+    if (isDeleted) world.state.elsewhereDone('file', undefined)
+    else world.save('file', 'edited')
+    await world.rest()
+
+    const expected = isDeleted ? ['kept'] : ['file', 'kept']
+    assert.deepEqual(
+      [isArmed, Object.keys(world.inState).sort(), Object.keys(world.onDisk).sort()],
+      [false, expected, expected],
+    )
+    assert.deepEqual(
+      shared.filter(({ now }) => !now),
+      [],
+    )
+  })
+
 test('a set of paths contains exactly the paths that were added', () => {
   const property = fc.property(fc.nat(3_000), fc.array(fc.nat(4_000)), (size, asked) => {
     const set = new PathSet()

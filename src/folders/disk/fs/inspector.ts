@@ -3,6 +3,7 @@
 
 import type { Clock } from '../../../base/clock.ts'
 import { codeOf } from '../../../base/errors.ts'
+import { chunksOf } from '../../../base/parallel.ts'
 import { platform } from '../../../base/platform.ts'
 import { FilesError } from '../../../content/files/errors.ts'
 import type { Capabilities } from '../../../content/files/system/capabilities.ts'
@@ -97,7 +98,7 @@ export class Inspector {
       for (const [at, path] of some.entries()) found.push(await this.#inspected(path, aboves[at]!, stats[at], call))
     }
     await this.#markEvicted(found)
-    await this.#confirmMissing(found)
+    await this.#confirmMissing(found, call)
     const sized = found.filter(
       (each): each is Inspected => !isInaccessible(each) && each.now?.kind === 'file' && hasDatabaseSize(each.now),
     )
@@ -165,14 +166,29 @@ export class Inspector {
     }
   }
 
-  /** Checks the ancestors of missing paths again, because their disk may have been unmounted since the first check. */
-  async #confirmMissing(found: (Inspected | Inaccessible)[]): Promise<void> {
-    let call: Call | undefined
-    for (const [at, each] of found.entries()) {
-      if (isInaccessible(each) || !each.entry || each.now) continue
-      call ??= await this.#call()
-      const above = await this.#above(parentOf(each.path), call)
-      if (isInaccessible(above)) found[at] = above
+  /**
+   * Inspects the missing indexed paths again, ancestors first. Their disk may have been unmounted since the first check
+   * of the ancestors, and may even be back by now.
+   */
+  async #confirmMissing(found: (Inspected | Inaccessible)[], { earlier }: Call): Promise<void> {
+    const { files, root } = this.#deps
+    const missing = found.flatMap((each, at) => (!isInaccessible(each) && each.entry && !each.now ? at : []))
+    if (missing.length === 0) return
+
+    const call = { ...(await this.#call()), earlier }
+    for (const some of chunksOf(missing, statsAtOnce)) {
+      const reachable: { at: number; path: string; above: Above }[] = []
+      for (const at of some) {
+        const { path } = found[at]!
+        const above = await this.#above(parentOf(path), call)
+        if (isInaccessible(above)) found[at] = above
+        else if (above.parent) reachable.push({ at, path, above })
+      }
+      if (reachable.length === 0) continue
+
+      const stats = await files.statAll(reachable.map(({ path }) => root.at(path)))
+      for (const [position, { at, path, above }] of reachable.entries())
+        if (stats[position]) found[at] = await this.#inspected(path, above, stats[position], call)
     }
   }
 
