@@ -62,6 +62,8 @@ const rows: Record<string, Row> = {
   'blockstore.deleteMany': ['members', () => [[block.cid]]],
   'topics.publish': ['members', () => ['news', '']],
   'topics.subscribe': ['members', () => ['news']],
+  'topics.subscribers': ['members', () => ['news']],
+  'topics.watchSubscribers': ['members', () => ['news']],
   'protocols.dial': ['members', ({ founder }) => [founder.id, '/none'], 'PROTOCOL_UNSUPPORTED'],
   wait: ['all'],
   stopCheck: ['all'],
