@@ -13,7 +13,7 @@ export const crowdLimits = {
   /** The speed that is assumed for a seeder until it has been measured. */
   assumedBytesPerSecond: 5_000_000,
   /** Blocks whose takers a seeder remembers, at about 300 bytes each. */
-  blocksRemembered: 32_768,
+  blocksRemembered: 16_384,
   /** Takers that a seeder remembers for one block. */
   takersMax: 32,
   /** Peers for which speeds, failures or refusals are remembered. */
